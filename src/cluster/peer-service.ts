@@ -122,7 +122,7 @@ export class PeerService implements PositionSource, SnapshotSource {
     return store.durable.appliedIndex as LogIndex;
   }
 
-  async *snapshot({ from, position }: SnapshotNeed, held: HeldFiles): AsyncGenerator<Buffer> {
+  async *snapshot({ from, position, wantsSize }: SnapshotNeed, held: HeldFiles): AsyncGenerator<Buffer> {
     const { replica, secret } = this;
     if (!this.follows || replica.machine.appliedIndex < from - 1 || !replica.contains(position))
       throw new StrongroomError("PEER_BEHIND", `at entry ${replica.machine.appliedIndex}`);
@@ -138,7 +138,7 @@ export class PeerService implements PositionSource, SnapshotSource {
     );
     if (replica.storageKeys.mayWrite || replica.store.durable.appliedIndex < indexMin)
       await replica.flusher.flush();
-    for await (const chunk of sendSnapshot(replica, secret, held)) {
+    for await (const chunk of sendSnapshot(replica, secret, held, wantsSize)) {
       replica.entryGuard.noteSnapshotSent();
       yield chunk;
     }

@@ -25,7 +25,7 @@ import type { ClusterRoot } from "../storage/log/cluster-log.ts";
 import { createSegmentLog } from "../storage/log/segments/create.ts";
 import { manifestName } from "../storage/log/segments/format.ts";
 import { hasOwnLog, isMember } from "./directory-kind.ts";
-import { tidySnapshots } from "./open-member.ts";
+import { removeLeftovers } from "./open-member.ts";
 
 const tickMs = 50;
 
@@ -151,7 +151,7 @@ export async function detach(stopped: StoppedNode): Promise<Position> {
     await rewindKeyringFile(member);
     // The file may have been rebuilt, and a rerun needs it to recognize a partial log.
     await node.keeper.write(node.keeper.document);
-    tidySnapshots(stopped.system);
+    removeLeftovers(stopped.system);
     createSegmentLog(disk, keyringGroup(dataDir).log, place, position.index + 1);
   }
   // The flush also replaces the node id of a store that came from another node.

@@ -8,7 +8,7 @@
 import { requireNoNewerBackup } from "../backup/write/recovery.ts";
 import { requireCurrentSoleVoter } from "../backup/write/start.ts";
 import { assert } from "../base/assert.ts";
-import { StrongroomError } from "../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { peerKeyIdOf, requirePeerKey } from "../cluster/document.ts";
 import { Membership } from "../cluster/membership.ts";
 import { PeerService, serviceCalls } from "../cluster/peer-service.ts";
@@ -16,6 +16,7 @@ import { isDeparture } from "../cluster/recovery/leave-log.ts";
 import { type Entrance, Waiting } from "../cluster/recovery/waiting.ts";
 import { snapshotSecretOf } from "../cluster/snapshot/chunks.ts";
 import { fetchSnapshot } from "../cluster/snapshot/fetch.ts";
+import { ReceivedFiles, receivedName } from "../cluster/snapshot/files.ts";
 import { discardIncoming, type Receiver } from "../cluster/snapshot/receive.ts";
 import { removeFolder } from "../cluster/snapshot/send.ts";
 import type { ClusterTrust } from "../cluster/trust.ts";
@@ -42,19 +43,13 @@ const pollMs = 50;
 const pollMsMax = 500;
 
 /**
- * Deletes the files of snapshots that were being sent or received.
- * @returns true if the node has discarded its data, or has only part of a snapshot.
+ * Deletes what a snapshot, a base backup or a read of earlier keys has left behind.
+ * @param kept - The name of a folder in `snapshot` that stays.
  */
-export function tidySnapshots(system: NodeSystem): boolean {
-  removeLeftovers(system);
-  return discardIncoming(system.disk, system.options.dataDir);
-}
-
-/** Deletes what a snapshot, a base backup or a read of earlier keys has left behind. */
-export function removeLeftovers({ disk, options }: NodeSystem): void {
+export function removeLeftovers({ disk, options }: NodeSystem, kept = ""): void {
   const sent = `${options.dataDir}/${folders.snapshot}`;
-  for (const name of disk.list(sent)) removeFolder(disk, `${sent}/${name}`);
-  removeFolder(disk, sent);
+  for (const name of disk.list(sent)) if (name !== kept) removeFolder(disk, `${sent}/${name}`);
+  if (disk.list(sent).length === 0) removeFolder(disk, sent);
   removeTree(disk, `${options.dataDir}/${folders.past}`);
 }
 
@@ -74,15 +69,18 @@ export class MemberOpening {
   /** Number of closers that stay registered for the whole lifetime of the node. */
   private readonly kept: number;
   /**
-   * A second membership, held after a snapshot is installed. It prevents the other nodes from
-   * deleting the entries after the snapshot while this node opens its new store.
+   * A second membership, which shows that this node is running while it opens a snapshot. A purge,
+   * and any leader up to version 1.0.0-rc.2, keeps entries only for running nodes.
    */
   private holder: ClusterLog | null = null;
+  /** They stay until the node has caught up, because the log may move on before that. */
+  private readonly received: ReceivedFiles;
 
   constructor(system: NodeSystem, trust: ClusterTrust, closers: Close[]) {
     const { cluster } = system;
     assert(cluster !== null);
     this.system = system;
+    this.received = new ReceivedFiles(system, system.options.dataDir);
     this.trust = trust;
     this.closers = closers;
     closers.push(() => trust.close());
@@ -111,8 +109,13 @@ export class MemberOpening {
     let copyFrom = this.view.service?.replica.entryGuard.copyFrom ?? 0;
     for (;;) {
       await closeAll(this.closers.splice(this.kept));
-      if (tidySnapshots(this.system)) copyFrom ||= 1;
-      const replica = await open();
+      removeLeftovers(this.system, receivedName);
+      if (await discardIncoming(this.system, this.system.options.dataDir)) copyFrom ||= 1;
+      const replica = await open().catch(async (error) => {
+        // A received file may be the cause.
+        if (!isStrongroomError(error, "NODE_STOPPING")) await this.received.remove();
+        throw error;
+      });
       await this.release();
       const entrance = await this.entrance(replica, copyFrom);
       if (entrance === "reopen") continue;
@@ -125,6 +128,7 @@ export class MemberOpening {
       } catch (error) {
         if (!isDeparture(error)) throw error;
         copyFrom = replica.entryGuard.copyFrom;
+        if (copyFrom > 0) await this.received.remove();
       }
     }
   }
@@ -171,6 +175,8 @@ export class MemberOpening {
     };
     const receiverFor = (sender: Member): Receiver => ({
       disk,
+      scheduler: node.scheduler,
+      senderId: sender.nodeId,
       primitives,
       dataDir: options.dataDir,
       ...place,
@@ -217,7 +223,11 @@ export class MemberOpening {
     this.closers.push(() => membership.stop());
     this.closers.push(watchWork(node));
     service.waiting = null;
+    // Compaction cannot free the space of a linked segment.
+    const isDue = (): boolean => replica.space.isShort;
+    replica.jobs.whileServing("received-files", { isDue }, () => this.received.remove());
     await membership.join();
+    await this.received.remove();
     if (membership.follows) confirmReplayed(node.keeper.document, control, encryption);
     if (membership.leads) await requireCurrentSoleVoter(replica);
     await membership.meetGroups();

@@ -77,6 +77,8 @@ export interface NodeDeps {
   readonly loading?: (done: number, total: number) => void;
   /** Called during startup, before each log entry is applied. */
   readonly replaying?: (index: number, last: number) => void;
+  /** Called with the bytes of a snapshot that have arrived. `total` is 0 if it is unknown. */
+  readonly copying?: (done: number, total: number) => void;
 }
 
 /** The node's resources, which are the system's unless `deps` overrides them. */
@@ -124,6 +126,7 @@ export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
     watchdog: deps.watchdog ?? null,
     loading: deps.loading ?? (() => {}),
     replaying: deps.replaying ?? (() => {}),
+    copying: deps.copying ?? (() => {}),
     shutdown: deps.shutdown ?? (() => Promise.resolve()),
     revoked: deps.revoked ?? (() => {}),
   };

@@ -85,6 +85,8 @@ export interface NodeSystem {
   readonly loading: (done: number, total: number) => void;
   /** Called during startup, before each log entry is applied. */
   readonly replaying: (index: number, last: number) => void;
+  /** Called with the bytes of a snapshot that have arrived. `total` is 0 if it is unknown. */
+  readonly copying: (done: number, total: number) => void;
   /** Called when a client sends SHUTDOWN. */
   readonly shutdown: () => Promise<void>;
   /**

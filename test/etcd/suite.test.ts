@@ -13,7 +13,7 @@ import { type EtcdRoot, openEtcdRoot } from "../../src/storage/log/etcd/open.ts"
 import { logSuite } from "../../src/storage/log/suite.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 
-const limits = { storesMin: 1, keptMs: 0, entryBytesMax: 3_000_000, partBytesMax: 1_000_000 };
+const limits = { storesMin: 1, entryBytesMax: 3_000_000, partBytesMax: 1_000_000 };
 const self = { nodeId: "A", peerAddress: "", clientAddress: "" };
 let etcd: EtcdCluster;
 let root: EtcdRoot;

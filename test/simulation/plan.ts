@@ -85,7 +85,7 @@ export function drawPlan(world: World, seed: number): Plan {
     log: {
       validMs,
       confirmReads: world.chance() < 0.15,
-      keptMs: world.pick([0, 0, 3000, 300_000]),
+      keptEntriesMax: world.pick([20, 50, 300, 500_000]),
       partBytesMax: world.pick([4096, 1 << 20, 1 << 20]),
     },
   };

@@ -41,8 +41,7 @@ export function openTestRoot(
 ): { root: EtcdRoot; network: Network } {
   const network = new Network();
   const servers = { connect: network.connect, endpoints: etcd.endpoints, ...options.servers };
-  const limits = { keptMs: 0, ...options.limits };
-  const all = { root: newRoot(), clock, random, scheduler, ...options, servers, limits };
+  const all = { root: newRoot(), clock, random, scheduler, ...options, servers };
   return { root: openEtcdRoot(all), network };
 }
 

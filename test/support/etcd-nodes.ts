@@ -16,7 +16,7 @@ export class EtcdNodes extends TestCluster {
   /** Prefix of the group's keys for the next nodes. */
   root = `${newRoot()}/0`;
   /** Limits of the next nodes. */
-  limits: Partial<EtcdLogLimits> = { keptMs: 300_000 };
+  limits: Partial<EtcdLogLimits> = {};
   /** The connections of each node to etcd. */
   readonly networks = new Map<string, Network>();
   /** The clock of the next nodes' logs. */

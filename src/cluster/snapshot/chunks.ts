@@ -114,12 +114,3 @@ export class SnapshotChunks {
     this.sealer.dispose();
   }
 }
-
-/**
- * Extends a file's digest with the plaintext of its next chunk.
- * @param digest - In hexadecimal; empty at the start of the file.
- */
-export function extendDigest(primitives: Primitives, digest: string, text: Uint8Array): string {
-  const both = Buffer.concat([Buffer.from(digest, "hex"), primitives.sha256(text)]);
-  return primitives.sha256(both).toString("hex");
-}

@@ -1,19 +1,20 @@
 /**
  * Replaces this node's store with a snapshot from another node. The store is incomplete while the
- * file `incoming` exists. After a crash, the next start deletes the store, and the node starts over
- * with no data.
+ * file `incoming` exists. After a crash, the next start deletes the store, and the node asks for
+ * the files that it has not received yet.
  * @module
  */
 import { equalBytes } from "../../base/bytes.ts";
 import { StrongroomError } from "../../base/errors.ts";
-import type { Disk, DiskFile } from "../../base/ports.ts";
+import type { DiskFile } from "../../base/ports.ts";
 import type { Position } from "../../control/positions.ts";
 import type { Primitives } from "../../platform/crypto/primitives.ts";
 import { folders, markIncoming } from "../../replica/api/data-directory.ts";
-import { decodeHeader, extendDigest, SnapshotChunks } from "./chunks.ts";
+import { decodeHeader, SnapshotChunks } from "./chunks.ts";
+import { emptyFolder, type FilePorts, ReceivedFiles } from "./files.ts";
 
-export interface Receiver {
-  readonly disk: Disk;
+export interface Receiver extends FilePorts {
+  readonly senderId: string;
   readonly dataDir: string;
   readonly primitives: Primitives;
   readonly cluster: Buffer;
@@ -28,31 +29,35 @@ export interface Receiver {
   readonly replacing: (index: number) => Promise<unknown>;
 }
 
+/** Reports the bytes of this transfer. `total` is 0 if the sender has not announced it. */
+type Progressed = (done: number, total: number) => void;
+
 const nameBytesMax = 64;
 
 /**
  * Deletes an incomplete store. Must be called before anything reads the data directory.
  * @returns true if there was one.
  */
-export function discardIncoming(disk: Disk, dataDir: string): boolean {
+export async function discardIncoming(ports: FilePorts, dataDir: string): Promise<boolean> {
+  const { disk } = ports;
   const marker = `${dataDir}/${folders.incoming}`;
   if (disk.status(marker) === null) return false;
-  clearStore(disk, dataDir);
+  await clearStore(ports, dataDir);
   disk.unlink(marker);
   disk.syncDirectory(dataDir);
   return true;
 }
 
-function clearStore(disk: Disk, dataDir: string, kept = new Set<string>()): void {
+async function clearStore(ports: FilePorts, dataDir: string): Promise<void> {
+  const { disk } = ports;
   const store = `${dataDir}/${folders.store}`;
   if (disk.status(store) === null) disk.makeDirectory(store);
-  for (const name of disk.list(store)) if (!kept.has(name)) disk.unlink(`${store}/${name}`);
+  await emptyFolder(ports, store);
   disk.syncDirectory(store);
 }
 
 /**
  * Writes the snapshot. The store must be closed.
- * @param held - Digests of the complete files from earlier attempts. This call adds its own.
  * @returns the index of the last entry that the new store contains.
  * @throws CRYPTO_TAG_MISMATCH, FORMAT_*, SIDECAR_FOREIGN, and the errors of the other node. The
  *   store is then empty or incomplete: try again, or call `discardIncoming`.
@@ -60,11 +65,11 @@ function clearStore(disk: Disk, dataDir: string, kept = new Set<string>()): void
 export async function receiveSnapshot(
   receiver: Receiver,
   stream: AsyncIterable<Buffer>,
-  held: Map<string, string>,
+  progressed: Progressed,
 ): Promise<number> {
   const { disk, dataDir, primitives, secret } = receiver;
   const chunks = stream[Symbol.asyncIterator]();
-  const files = new IncomingFiles(receiver, held);
+  const files = new IncomingFiles(receiver, progressed);
   let opener: SnapshotChunks | null = null;
   try {
     const first = await chunks.next();
@@ -77,7 +82,7 @@ export async function receiveSnapshot(
     opener = new SnapshotChunks(primitives, secret, first.value);
     markIncoming(disk, dataDir);
     await receiver.replacing(header.index);
-    clearStore(disk, dataDir, new Set(held.keys()));
+    await clearStore(receiver, dataDir);
     for (let isLast = false; !isLast; ) {
       const next = await chunks.next();
       if (next.done === true) throw new StrongroomError("FORMAT_TRUNCATED", "a snapshot");
@@ -86,8 +91,7 @@ export async function receiveSnapshot(
       isLast = last;
     }
     files.finish();
-    // The sender may have compacted away files from an earlier attempt.
-    clearStore(disk, dataDir, files.names);
+    disk.syncDirectory(`${dataDir}/${folders.store}`);
     disk.unlink(`${dataDir}/${folders.incoming}`);
     disk.syncDirectory(dataDir);
     return header.index;
@@ -100,23 +104,23 @@ export async function receiveSnapshot(
 
 /** Splits a snapshot's plaintext into files. A file's label never spans chunks. */
 class IncomingFiles {
-  /** The files that have appeared in the stream so far. */
-  readonly names = new Set<string>();
-  private readonly disk: Disk;
-  private readonly primitives: Primitives;
-  private readonly held: Map<string, string>;
+  private readonly receiver: Receiver;
+  private readonly progressed: Progressed;
+  private readonly received: ReceivedFiles;
   private readonly directory: string;
+  /** The files that the sender has omitted. They come first, and this is null after them. */
+  private held: Set<string> | null = new Set();
+  private readonly bytes = { done: 0, total: 0 };
   private file: DiskFile | null = null;
   private name = "";
-  private digest = "";
   private at = 0;
   private size = 0;
 
-  constructor({ disk, dataDir, primitives }: Receiver, held: Map<string, string>) {
-    this.disk = disk;
-    this.primitives = primitives;
-    this.held = held;
-    this.directory = `${dataDir}/${folders.store}`;
+  constructor(receiver: Receiver, progressed: Progressed) {
+    this.receiver = receiver;
+    this.progressed = progressed;
+    this.received = new ReceivedFiles(receiver, receiver.dataDir);
+    this.directory = `${receiver.dataDir}/${folders.store}`;
   }
 
   async write(text: Buffer): Promise<void> {
@@ -128,26 +132,38 @@ class IncomingFiles {
     if (this.at + text.length > this.size)
       throw new StrongroomError("FORMAT_RANGE", "a file in the snapshot is too long");
     this.file?.write(text, this.at);
-    this.digest = extendDigest(this.primitives, this.digest, text);
+    this.bytes.done += text.length;
+    this.progressed(this.bytes.done, this.bytes.total);
     this.at += text.length;
     if (this.at === this.size) await this.end();
   }
 
   private async begin(label: Buffer): Promise<void> {
+    const { received, held } = this;
+    const { disk, scheduler, senderId } = this.receiver;
     const length = label.readUInt8(0);
     const name = label.toString("latin1", 1, 1 + length);
-    const isHeld = label.at(-1) === 1 && this.held.has(name);
+    const isHeld = label.at(-1) === 1 && held !== null && name !== "";
     const isWhole = label.length === length + 10 && (isHeld || label.at(-1) === 0);
-    if (!isWhole || length > nameBytesMax || !/^\w[\w.]*$/.test(name))
+    const isValid = isWhole && length <= nameBytesMax && /^(\w[\w.]*)?$/.test(name);
+    if (!isValid || (isHeld && disk.status(received.pathOf(name)) === null))
       throw new StrongroomError("FORMAT_RANGE", "the label of a file in a snapshot");
-    this.names.add(name);
-    if (isHeld) return;
-    if (this.held.delete(name)) this.disk.unlink(`${this.directory}/${name}`);
+    if (isHeld) {
+      held.add(name);
+      disk.link(received.pathOf(name), `${this.directory}/${name}`);
+      return scheduler.yieldNow();
+    }
+    if (held !== null) await received.keepOnly(held, senderId);
+    this.held = null;
+    const size = Number(label.readBigUInt64BE(1 + length));
+    if (name === "") {
+      this.bytes.total = size;
+      return this.progressed(0, size);
+    }
     this.name = name;
-    this.digest = "";
-    this.size = Number(label.readBigUInt64BE(1 + length));
+    this.size = size;
     this.at = 0;
-    this.file = this.disk.open(`${this.directory}/${name}`, { mode: "create" });
+    this.file = disk.open(`${this.directory}/${name}`, { mode: "create" });
     if (this.size === 0) await this.end();
   }
 
@@ -159,7 +175,7 @@ class IncomingFiles {
         file.syncAsync((error) => (error === null ? resolve() : reject(error)));
       });
     this.close();
-    this.held.set(this.name, this.digest);
+    this.receiver.disk.link(`${this.directory}/${this.name}`, this.received.pathOf(this.name));
     this.at = this.size = 0;
   }
 

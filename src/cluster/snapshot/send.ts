@@ -12,18 +12,19 @@ import type { Replica } from "../../replica/replica.ts";
 import {
   chunkTextBytes,
   encodeHeader,
-  extendDigest,
   SnapshotChunks,
   snapshotSaltBytes,
 } from "./chunks.ts";
+import { emptyFolder, fingerprintOf } from "./files.ts";
 
 let streams = 0;
 
-/** Yields the header, then the encrypted chunks. */
+/** Yields the header, then the encrypted chunks. @param wantsSize - See `SnapshotNeed`. */
 export async function* sendSnapshot(
   replica: Replica,
   secret: Uint8Array,
   held: HeldFiles,
+  wantsSize = false,
 ): AsyncGenerator<Buffer> {
   const { disk, options, primitives, random, keeper } = replica.node;
   const { store, place } = replica;
@@ -43,40 +44,62 @@ export async function* sendSnapshot(
     yield header;
     const chunks = new SnapshotChunks(primitives, secret, header);
     try {
-      for await (const text of texts(replica, directory, held)) yield chunks.seal(text, false);
+      for await (const text of texts(replica, directory, held, wantsSize)) yield chunks.seal(text, false);
       yield chunks.seal(Buffer.alloc(0), true);
     } finally {
       chunks.dispose();
     }
   } finally {
+    await emptyFolder(replica.node, directory);
     removeFolder(disk, directory);
     if (disk.list(parent).length === 0) removeFolder(disk, parent);
   }
 }
 
-/** The concatenated files, each as `name length u8 | name | size u64 | is held u8 | bytes`. */
+/** `name length u8 | name | size u64 | is held u8`. */
+function labelOf(name: string, bytes: number, isHeld = false): Buffer {
+  const label = new ByteWriter(80).u8(name.length).bytes(Buffer.from(name, "latin1"));
+  return label.safe64(bytes).u8(Number(isHeld)).finish();
+}
+
+/**
+ * The labels of the held files, the size of the others, and then each of those after its label.
+ * Links are deleted along the way, because they keep compacted segments on the disk.
+ */
 async function* texts(
   { node }: Replica,
   directory: string,
   held: HeldFiles,
+  wantsSize: boolean,
 ): AsyncGenerator<Buffer> {
   const { disk, primitives, scheduler } = node;
-  const buffer = Buffer.alloc(chunkTextBytes);
+  const missing: string[] = [];
+  let missingBytes = 0;
   for (const name of disk.list(directory)) {
+    const path = `${directory}/${name}`;
+    const bytes = disk.status(path)?.bytes ?? 0;
+    if (held.has(name) && held.get(name) === fingerprintOf(disk, primitives, path)) {
+      disk.unlink(path);
+      yield labelOf(name, bytes, true);
+    } else {
+      missing.push(name);
+      missingBytes += bytes;
+      // The receiver gives up on a silent sender.
+      yield Buffer.alloc(0);
+    }
+    await scheduler.yieldNow();
+  }
+  if (wantsSize) yield labelOf("", missingBytes);
+  const buffer = Buffer.alloc(chunkTextBytes);
+  for (const name of missing) {
     const file = disk.open(`${directory}/${name}`, { mode: "read" });
     try {
-      let digest = "";
-      for (const piece of held.has(name) ? pieces(file, buffer) : []) {
-        digest = extendDigest(primitives, digest, piece);
-        await scheduler.yieldNow();
-      }
-      const isHeld = held.get(name) === digest;
-      const label = new ByteWriter(80).u8(name.length).bytes(Buffer.from(name, "latin1"));
-      yield label.safe64(file.size()).u8(Number(isHeld)).finish();
-      if (!isHeld) yield* pieces(file, buffer);
+      yield labelOf(name, file.size());
+      yield* pieces(file, buffer);
     } finally {
       file.close();
     }
+    disk.unlink(file.path);
   }
 }
 

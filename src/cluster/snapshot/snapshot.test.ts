@@ -109,6 +109,63 @@ test("snapshot: a transfer continues after lost connections while the sender wri
   await closeAll(nodes);
 });
 
+test.for(["during the transfer", "before the replay", "during a restart"])(
+  "snapshot: only new files are sent if the log moves on %s",
+  async (when) => {
+    const cluster = new TestCluster();
+    const nodes = [await cluster.open("a"), await cluster.open("b")];
+    const leader = await leaderOf(nodes);
+    await fill(leader);
+    await truncate(nodes, cluster);
+    const totals: number[] = [];
+    let isReceived = false;
+    let hasMoved = false;
+    let opened = 0;
+    const moveOn = async (now: string): Promise<void> => {
+      if (now !== when || !isReceived || hasMoved) return;
+      hasMoved = true;
+      for (let n = 0; n < 3; n++) await leader.run("incr", "n");
+      await inStep(nodes);
+      for (const { node } of nodes) await node.checkpoint();
+      cluster.group.drop(cluster.group.last);
+      // The sender becomes the leader, which a new transfer would avoid.
+      cluster.group.mayLead = (id) => id !== leader.node.status().nodeId;
+      cluster.depose();
+      await leaderOf(nodes);
+    };
+    const copying = (done: number, total: number): void => {
+      if (done === 0) totals.push(total);
+      isReceived ||= done === total;
+    };
+    const open = () => {
+      const peers = cluster.peers.at("c");
+      const network = peers.network as PeerNetwork;
+      const { snapshot } = network;
+      network.snapshot = async function* (...request) {
+        for await (const chunk of snapshot(...request)) {
+          await moveOn("during the transfer");
+          yield chunk;
+        }
+      };
+      const root = cluster.storage.connect(Date.now);
+      root.enroll = () => moveOn("before the replay").then(() => void opened++);
+      const parts = { root, peers, peerAddress: "c", clientAddress: "c:6379" };
+      const stopping = () => when === "during a restart" && isReceived && !hasMoved;
+      return cluster.open("c", {}, { cluster: parts, copying, stopping });
+    };
+    if (when === "during a restart") await expect(open()).rejects.toThrow("NODE_STOPPING");
+    await moveOn("during a restart");
+    nodes.push(await open());
+    expect(totals).toHaveLength(2);
+    expect(totals[1]).toBeLessThan(totals[0] / 5);
+    if (when === "during the transfer") expect(opened, "an outdated store stays closed").toBe(2);
+    expect(cluster.disks.get("c")?.list("/data")).not.toContain("snapshot");
+    await inStep(nodes);
+    expect(new Set(nodes.map(hashOf)).size).toBe(1);
+    await closeAll(nodes);
+  },
+);
+
 test("snapshot: the log keeps the next entries while the node opens its new store", {
   tags: "slow",
 }, async () => {

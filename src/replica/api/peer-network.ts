@@ -13,7 +13,7 @@ export interface PeerAddress extends Pick<Member, "nodeId" | "peerAddress"> {
   readonly group?: number | undefined;
 }
 
-/** The complete files from an interrupted snapshot: their digests in hexadecimal, by name. */
+/** The complete files from earlier snapshots: their fingerprints, by name. */
 export type HeldFiles = ReadonlyMap<string, string>;
 
 /** The state that a node needs from another one. */
@@ -22,6 +22,8 @@ export interface SnapshotNeed {
   readonly from: LogIndex;
   /** The position of the store that the snapshot replaces. */
   readonly position: Position;
+  /** Asks for the size of the transfer. Versions up to 1.0.0-rc.2 neither ask nor answer. */
+  readonly wantsSize?: boolean;
 }
 
 export interface SnapshotSource {

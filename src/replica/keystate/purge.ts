@@ -26,6 +26,7 @@ export interface ClearingDeps {
   readonly reportMs: () => number;
 }
 
+/** The number of consecutive attempts that may delete nothing. */
 const attemptsMax = 100;
 const pauseMsMin = 10;
 
@@ -41,11 +42,14 @@ export async function purgeLog(deps: ClearingDeps): Promise<void> {
   await log.clear(log.first);
   const { last } = log;
   await deps.release();
+  let { first } = log;
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     if (log.last === last) lengthen();
     await flush();
     await log.truncate((store.durable.appliedIndex + 1) as typeof last);
     if (log.first > last && !log.holdsRetiredFiles) return;
+    if (log.first > first && log.first <= last) attempt = 0;
+    ({ first } = log);
     await scheduler.delay(Math.max(pauseMsMin, deps.reportMs() / attemptsMax));
   }
   throw new StrongroomError("CLEARING_INCOMPLETE", `the log still begins at entry ${log.first}`);

@@ -104,8 +104,8 @@ export interface ClusterLog extends ReplicatedLog {
    */
   settled(): Promise<LogIndex>;
   /**
-   * As `truncate`, but also deletes recent entries, which the log otherwise keeps for nodes that
-   * are briefly offline. Use it for entries that contain wrapped copies of removed keys.
+   * As `truncate`, but also deletes the entries that the log keeps for nodes that are not running.
+   * Use it for entries that contain wrapped copies of removed keys.
    */
   purge(before: LogIndex): Promise<void>;
   /**

@@ -132,7 +132,7 @@ async function run(): Promise<void> {
   };
   const servers = { connect, endpoints };
   // Without recent entries, a node that was away needs a snapshot.
-  const limits = { partBytesMax, keptMs: 0 };
+  const limits = { partBytesMax };
   const options = { servers, root, clock, random, scheduler, durable, limits };
   const self = { nodeId, peerAddress: "", clientAddress: "" };
   const opened = await openEtcdRoot(options).openLog(self, null);

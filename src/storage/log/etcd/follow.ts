@@ -174,7 +174,9 @@ export class Follower {
   private async page(from: number, to: number, limit: number): Promise<readonly KeyValue[]> {
     const { pages, keys, tail } = this.deps;
     this.requireOpen();
-    const get = { kind: "get" as const, ...keys.entriesFrom(from, to + 1), limit };
+    // etcd counts all keys of a range, regardless of the limit.
+    const end = Math.min(to + 1, from + limit);
+    const get = { kind: "get" as const, ...keys.entriesFrom(from, end), limit };
     const halve = (): void => {
       get.limit = Math.min(firstPageKeys, Math.ceil(Math.min(get.limit, to + 1 - from) / 2));
     };

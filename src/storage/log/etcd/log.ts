@@ -31,6 +31,7 @@ import { LogTail } from "./group/tail.ts";
 import { GroupView } from "./group/view.ts";
 import { Appender } from "./leader/append.ts";
 import { Barrier } from "./leader/barrier.ts";
+import { Compaction } from "./leader/compact.ts";
 import { discardFrom } from "./leader/discard.ts";
 import { EtcdLeader } from "./leader/lead.ts";
 import { Space } from "./leader/space.ts";
@@ -59,10 +60,6 @@ const askMsMax = 3000;
 const renewalsPerPeriod = 4;
 /** Interval between the leader's cleanups. */
 const cleanupMs = 1000;
-/**
- * The leader compacts once per this many cleanups, or more often under load or if space is short.
- */
-const cleanupsPerCompaction = 30;
 /** A follower reads etcd's space usage once per this many cleanups. */
 const cleanupsPerCheck = 5;
 
@@ -98,6 +95,7 @@ export class EtcdLog implements ClusterLog {
   private readonly follower: Follower;
   private readonly barriers: Barrier;
   private readonly truncator: Truncator;
+  private readonly compaction: Compaction;
   private readonly stall: StallWatch;
   private readonly listeners: (() => void)[] = [];
   /** The leader and the members as of the last time the listeners were called. */
@@ -152,7 +150,8 @@ export class EtcdLog implements ClusterLog {
     this.follower = new Follower({ ...leading, pages });
     this.stall = new StallWatch(validMs);
     this.barriers = new Barrier({ ...leading, runningMs });
-    this.truncator = new Truncator({ ...leading, channel: channels.space, appendedBytes });
+    this.truncator = new Truncator({ ...leading, channel: channels.space });
+    this.compaction = new Compaction({ ...leading, channel: channels.space, appendedBytes });
     leadership.onDeposed = () => {
       this.appender.abandon();
       for (const resolve of this.onDeposed.splice(0)) resolve();
@@ -230,9 +229,7 @@ export class EtcdLog implements ClusterLog {
       if (leads) await truncator.run(space.pressed);
       if (leads || round % cleanupsPerCheck === 0) await unlessRefused(space.check());
       this.appender.pump();
-      const isDue = round % cleanupsPerCompaction === 0;
-      if (leads && (isDue || space.pressed || truncator.hasMuchGarbage))
-        await unlessRefused(truncator.compact());
+      if (leads) void unlessRefused(this.compaction.run(space.pressed));
       await this.options.scheduler.delay(cleanupMs);
     }
   }
@@ -307,21 +304,21 @@ export class EtcdLog implements ClusterLog {
   }
 
   truncate(before: LogIndex): Promise<void> {
-    return this.release(before, true);
+    return this.release(before, false);
   }
 
   purge(before: LogIndex): Promise<void> {
-    return this.release(before, false);
+    return this.release(before, true);
   }
 
   keep(from: number): void {
     this.truncator.keptFrom = from;
   }
 
-  private async release(before: LogIndex, keepsRecent: boolean): Promise<void> {
+  private async release(before: LogIndex, purges: boolean): Promise<void> {
     this.durable = Math.max(this.durable, before - 1);
     this.publishSynced();
-    if (this.leads) await this.truncator.run(this.space.pressed, keepsRecent);
+    if (this.leads) await this.truncator.run(this.space.pressed, purges);
   }
 
   get self(): Member {

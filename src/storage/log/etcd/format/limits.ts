@@ -23,11 +23,10 @@ export interface EtcdLogLimits {
   /** An entry is deleted only once it is in the stores of this many nodes. */
   readonly storesMin: number;
   /**
-   * How long recent entries are retained for nodes that are briefly offline, in milliseconds. They
-   * are deleted earlier if `keptBytes` have followed them, or if etcd is short of space.
+   * A log of this many entries counts as a shortage of space. etcd keeps every key in memory, and
+   * visits all of them in each compaction, however small the entries are.
    */
-  readonly keptMs: number;
-  readonly keptBytes: number;
+  readonly keptEntriesMax: number;
   /** etcd's quota in bytes, for servers that do not report it (before etcd 3.6). */
   readonly quotaBytes: number;
 }
@@ -41,7 +40,6 @@ export const etcdLogDefaults: EtcdLogLimits = {
   entryBytesMax: 64 * mebibyte,
   pendingBytesMax: 64 * mebibyte,
   storesMin: 2,
-  keptMs: 300_000,
-  keptBytes: 64 * mebibyte,
+  keptEntriesMax: 500_000,
   quotaBytes: 2048 * mebibyte,
 };

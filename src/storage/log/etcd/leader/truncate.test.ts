@@ -10,7 +10,7 @@ async function truncatorOn(etcd: ModelEtcd) {
   const node = await leaderOn(etcd, [1, 2, 3, 4, 5]);
   node.heartbeat.synced = 5 as LogIndex;
   const truncator = new Truncator(node);
-  const truncate = (pressed = false) => truncator.run(pressed, false).then(() => node.tail.first);
+  const truncate = (pressed = false) => truncator.run(pressed).then(() => node.tail.first);
   return { ...node, truncator, truncate };
 }
 
@@ -62,4 +62,40 @@ test("truncate: entries stay for a backup, and the store of a silent node is ign
   expect(await truncate()).toBe(2);
   await outlive();
   expect(await truncate(true)).toBe(2);
+});
+
+test.for([
+  ["stay for a node that is down", {}, 1],
+  ["stay for a node that is waiting", { third: "c waits" }, 1],
+  ["stay although a node that is not enrolled has them", { third: "d 5" }, 1],
+  ["go once every node has them", { third: "c 5" }, 5],
+  ["go if space is short", { pressed: true }, 5],
+  ["go if there are too many", { keptEntriesMax: 4 }, 5],
+  ["go in a purge", { purges: true }, 5],
+] as const)("truncate: with three enrolled nodes, entries %s", async ([, given, first]) => {
+  const scene = { third: "", pressed: false, purges: false, keptEntriesMax: 5, ...given };
+  const etcd = new ModelEtcd();
+  for (const nodeId of "abc") etcd.put(keys.node(nodeId), "address");
+  addMember(etcd, "5");
+  if (scene.third !== "") addMember(etcd, scene.third.slice(2), "cc".repeat(16), scene.third[0]);
+  const { truncator, tail, limits } = await truncatorOn(etcd);
+  limits.keptEntriesMax = scene.keptEntriesMax;
+  await truncator.run(scene.pressed, scene.purges);
+  expect(tail.first).toBe(first);
+});
+
+test("truncate: a long log is deleted in steps, which outlast the shortage", async () => {
+  const etcd = new ModelEtcd();
+  etcd.put(keys.node("down"), "address");
+  addMember(etcd, "30000");
+  const node = await leaderOn(etcd, [30_000]);
+  node.heartbeat.synced = 30_000 as LogIndex;
+  node.tail.first = 1;
+  const firsts = new Set<number>();
+  etcd.before = () => firsts.add(node.tail.first);
+  const truncator = new Truncator(node);
+  await truncator.run(true);
+  expect(node.tail.first).toBe(20_001);
+  await truncator.run(false);
+  expect([firsts.size, node.tail.first]).toEqual([15, 30_000]);
 });

@@ -1,8 +1,11 @@
 /**
- * Runs on the leader, and deletes entries that are in enough stores. Hazard: after a node restarts
- * or loses its disk, its old liveness record still claims an index. Therefore only a node's newest
- * liveness record counts, and only while it is being renewed and the node is not waiting. The
- * newest entry is always kept, because appends refer to it.
+ * Runs on the leader, and deletes the entries that every enrolled node has in its store. A node
+ * that is down or lagging is left behind only if etcd is short of space. See
+ * docs/decisions/0370-log-retention.md.
+ *
+ * Hazard: after a node restarts or loses its disk, its old liveness record still claims an index.
+ * Therefore only a node's newest liveness record counts, and only while it is being renewed and the
+ * node is not waiting. The newest entry is always kept, because appends refer to it.
  * @module
  */
 import type { Clock } from "../../../../base/ports.ts";
@@ -15,7 +18,6 @@ import type { Heartbeat } from "../group/heartbeat.ts";
 import type { LogTail } from "../group/tail.ts";
 import type { GroupView } from "../group/view.ts";
 import type { EtcdLeader } from "./lead.ts";
-import { RecentEntries } from "./recent-entries.ts";
 
 interface TruncatorDeps {
   readonly channel: EtcdChannel;
@@ -27,17 +29,15 @@ interface TruncatorDeps {
   readonly self: { readonly nodeId: string };
   readonly clock: Clock;
   readonly limits: EtcdLogLimits;
-  /** Size of all entries that this node has appended. */
-  readonly appendedBytes: () => number;
 }
 
 const timeoutMs = 2000;
-const compactionTimeoutMs = 10_000;
-/**
- * etcd does not respond while it compacts a batch of up to 1,000 revisions, which takes seconds for
- * large entries. The leader therefore compacts whenever it has appended this many bytes.
- */
-const compactionBytes = 16 << 20;
+/** etcd handles no other write while it deletes a range, and reports each key to the followers. */
+const stepEntriesMax = 2000;
+/** A larger backlog is left to the next runs. */
+const stepsMax = 10;
+/** Far more than any group has. It bounds the response of an untrusted etcd. */
+const nodesMax = 1000;
 /** A store that is behind and makes no progress for this long is considered stalled. */
 const progressMsMax = 5000;
 
@@ -46,15 +46,10 @@ export class Truncator {
   keptFrom = Number.POSITIVE_INFINITY;
   private readonly deps: TruncatorDeps;
   /**
-   * Revision at the last compaction. Watches that lag only slightly keep the history that they
-   * need.
+   * The entries before `before` are no longer kept for any node. A shortage ends after the first
+   * deletions, but stopping there would leave etcd nearly short of space, and help no node.
    */
-  private revision = 0;
-  /** `appendedBytes` at that time. */
-  private compactedBytes = 0;
-  private readonly recent: RecentEntries;
-  /** The term to which `recent` belongs. */
-  private term = 0;
+  private released = { term: 0, before: 0 };
   /**
    * The last entry that is in enough stores, and the time since which later entries have been
    * missing from them.
@@ -63,23 +58,10 @@ export class Truncator {
 
   constructor(deps: TruncatorDeps) {
     this.deps = deps;
-    this.recent = new RecentEntries(deps.limits.keptMs, deps.limits.keptBytes);
   }
 
-  /** The newest entry that a briefly offline node may still need. */
-  private notRecent(): number {
-    const { leadership, tail, clock, appendedBytes } = this.deps;
-    if (this.term !== leadership.term) this.recent.reset();
-    this.term = leadership.term;
-    return this.recent.note({
-      index: tail.last,
-      bytes: appendedBytes(),
-      atMs: clock.monotonicMs(),
-    });
-  }
-
-  /** For each node whose store counts, its durable index, in descending order. */
-  private durable(): number[] {
+  /** The durable index of each node whose store counts. */
+  private stores(): Map<string, number> {
     const { view, heartbeat, self } = this.deps;
     const newest = new Map<string, { createRevision: number; synced: number }>();
     for (const [incarnation, liveness] of view.livenessRecords) {
@@ -90,8 +72,13 @@ export class Truncator {
       newest.set(liveness.nodeId, { createRevision: liveness.createRevision, synced });
     }
     newest.set(self.nodeId, { createRevision: 0, synced: heartbeat.synced });
-    const held = [...newest.values()].map(({ synced }) => synced).filter((synced) => synced >= 0);
-    return held.sort((one, other) => other - one);
+    const counted = [...newest].filter(([, { synced }]) => synced >= 0);
+    return new Map(counted.map(([nodeId, { synced }]) => [nodeId, synced]));
+  }
+
+  /** The same indexes, in descending order. */
+  private durable(): number[] {
+    return [...this.stores().values()].sort((one, other) => other - one);
   }
 
   /** The reason why no entries can be deleted; null if there is none. Call once a second. */
@@ -108,48 +95,58 @@ export class Truncator {
     return `fewer than ${storesMin} nodes have the entries after ${held} in their stores`;
   }
 
-  /** Number of nodes in the group, including those that are not running. @throws GrpcError. */
-  private async countNodes(): Promise<number> {
+  /** The ids of the group's nodes, including those that are not running. @throws GrpcError. */
+  private async enrolled(): Promise<string[]> {
     const { channel, keys } = this.deps;
-    const get = { kind: "get", ...keys.nodes, limit: 1, keysOnly: true } as const;
-    return (await channel.transact({ success: [get] }, timeoutMs)).ranges[0].count;
+    const get = { kind: "get", ...keys.nodes, limit: nodesMax, keysOnly: true } as const;
+    const { ranges } = await channel.transact({ success: [get] }, timeoutMs);
+    return ranges[0].found.map(({ key }) => key.toString("utf8", keys.nodes.key.length));
+  }
+
+  /** The first entry that must stay. */
+  private firstNeeded(enrolled: readonly string[], pressed: boolean, purges: boolean): number {
+    const { tail, leadership, limits } = this.deps;
+    const { term } = leadership;
+    const stores = this.stores();
+    const durable = this.durable();
+    const storesMin = Math.min(limits.storesMin, (purges && enrolled.length) || Infinity);
+    if (durable.length < storesMin) return 0;
+    const firstUnsafe = Math.min(durable[storesMin - 1] + 1, tail.last);
+    if (pressed || tail.last - tail.first >= limits.keptEntriesMax)
+      this.released = { term, before: firstUnsafe };
+    const awaitsNode = !purges && enrolled.some((nodeId) => !stores.has(nodeId));
+    const firstWanted = Math.max(
+      awaitsNode ? 0 : (durable.at(-1) as number) + 1,
+      this.released.term === term ? this.released.before : 0,
+    );
+    return Math.min(firstUnsafe, firstWanted, pressed ? Infinity : this.keptFrom);
   }
 
   /**
-   * Deletes the entries that no live node needs.
-   * @param pressed - True if etcd is running out of space, in which case lagging nodes are left
-   *   behind.
-   * @param keepsRecent - If false, briefly offline nodes are also left behind. A group with fewer
-   *   nodes than `storesMin` then needs only the stores of all its nodes.
+   * Deletes entries that no node needs. If etcd does not respond, the next run tries again.
+   * @param pressed - True if etcd is running out of space.
+   * @param purges - If true, only running nodes are waited for. A group with fewer nodes than
+   *   `storesMin` then needs only the stores of all its nodes.
    */
-  async run(pressed: boolean, keepsRecent = true): Promise<void> {
-    const { channel, keys, tail, leadership, limits } = this.deps;
-    let { storesMin } = limits;
-    if (!keepsRecent && this.durable().length < storesMin)
-      storesMin = Math.min(storesMin, (await this.countNodes().catch(() => 0)) || storesMin);
-    if (!leadership.leads) return;
-    const durable = this.durable();
-    const notRecent = this.notRecent();
-    if (durable.length < storesMin) return;
-    const held = pressed
-      ? durable[storesMin - 1]
-      : Math.min(durable.at(-1) as number, keepsRecent ? notRecent : Number.POSITIVE_INFINITY);
-    const { last, lastRevision } = tail;
-    const before = Math.min(held + 1, last, pressed ? last : this.keptFrom);
-    if (before <= tail.first) return;
+  async run(pressed: boolean, purges = false): Promise<void> {
+    const { channel, keys, tail, leadership } = this.deps;
+    if (tail.first >= tail.last) return;
     try {
-      const { succeeded } = await channel.transact(
-        {
-          compare: [
-            leadership.mine,
-            writtenAt(keys.lost, 0),
-            writtenAt(keys.entry(last), lastRevision),
-          ],
-          success: keys.entryDeletion(before),
-        },
-        timeoutMs,
-      );
-      if (succeeded) tail.first = Math.max(tail.first, before);
+      const enrolled = await this.enrolled();
+      for (let step = 0; step < stepsMax && leadership.leads; step++) {
+        const { first, last, lastRevision } = tail;
+        const needed = this.firstNeeded(enrolled, pressed, purges);
+        const before = Math.min(needed, first + stepEntriesMax);
+        if (before <= first) return;
+        const compare = [
+          leadership.mine,
+          writtenAt(keys.lost, 0),
+          writtenAt(keys.entry(last), lastRevision),
+        ];
+        const success = keys.entryDeletion(before);
+        if (!(await channel.transact({ compare, success }, timeoutMs)).succeeded) return;
+        tail.first = Math.max(tail.first, before);
+      }
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
     }
@@ -167,20 +164,5 @@ export class Truncator {
       ];
       await channel.transact({ compare, success: keys.livenessDeletion(incarnation) }, timeoutMs);
     }
-  }
-
-  /** True if compacting any later would block etcd for too long. */
-  get hasMuchGarbage(): boolean {
-    return this.deps.appendedBytes() - this.compactedBytes >= compactionBytes;
-  }
-
-  /** Frees the space of deleted and replaced values, up to the revision of the previous call. */
-  async compact(): Promise<void> {
-    const { channel, heartbeat } = this.deps;
-    const { revision } = this;
-    this.revision = heartbeat.revision;
-    this.compactedBytes = this.deps.appendedBytes();
-    if (revision === 0) return;
-    await channel.compact(revision, compactionTimeoutMs);
   }
 }
