@@ -44,7 +44,9 @@ export function buildImage(release: Release, arch: Arch): void {
   unpackBase(arch, folder);
   run(["cp", "-al", buildTree(release, arch), join(folder, "opt/strongroom")]);
   const Test = ["CMD", "/opt/strongroom/lib/node", "/opt/strongroom/lib/ready.cjs"];
-  const times = { Interval: 10 * secondNs, Timeout: 10 * secondNs, StartPeriod: 300 * secondNs };
+  // A start takes as long as the data requires. The period ends with the first successful check.
+  const StartPeriod = 7 * 86_400 * secondNs;
+  const times = { Interval: 10 * secondNs, Timeout: 10 * secondNs, StartPeriod };
   const config = {
     Entrypoint: ["/opt/strongroom/bin/strongroom"],
     Cmd: ["serve"],

@@ -31,6 +31,7 @@ function waitersOf(work: Promise<unknown>): Set<() => void> {
 /**
  * Settles like `work`, or like `onTimeout` if the work takes longer than `ms` milliseconds. The
  * timer is cancelled as soon as the work ends, and a failure after the timeout is ignored.
+ * @param ms - May be Infinity.
  * @param work - A promise, or a function that starts the work. The function's signal is aborted
  *   at the timeout.
  * @param onTimeout - Returns a fallback value or throws. Without it, the fallback is undefined.
@@ -55,7 +56,7 @@ export function withTimeout<T, Fallback = undefined>(
       timer.abort(timerCancelled);
       resolve(running);
     };
-    scheduler.delay(ms, timer.signal).then(expire, () => {});
+    if (ms !== Infinity) scheduler.delay(ms, timer.signal).then(expire, () => {});
     const running = typeof work === "function" ? Promise.try(work, timeout.signal) : work;
     const waiters = waitersOf(running).add(finish);
   });

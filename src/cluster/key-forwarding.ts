@@ -11,7 +11,7 @@ import { waitUntil } from "../base/wait-until.ts";
 import { keyOperations } from "../key-management/operations.ts";
 import { requestBytesOf } from "../key-management/requests.ts";
 import type { Applied, KeyOperations } from "../replica/api/key-api.ts";
-import { definePeerCall, longCallMsMax } from "../replica/api/peer-call.ts";
+import { definePeerCall } from "../replica/api/peer-call.ts";
 import { errorAtNode } from "../replica/api/peers.ts";
 import type { Replica } from "../replica/replica.ts";
 
@@ -40,7 +40,8 @@ const storeOperations = [
 type Operation = (...args: unknown[]) => Promise<Applied>;
 
 function keyCallOf(name: keyof KeyOperations) {
-  const properties = { idempotent: true, timeoutMs: longCallMsMax };
+  // An operation may wait for a whole base backup. The connection detects a node that has failed.
+  const properties = { idempotent: true, timeoutMs: Infinity };
   return definePeerCall(`keys.${name}`, properties, (replica: Replica, args: unknown[]) =>
     (keyOperations(replica)[name] as Operation)(...args),
   );

@@ -122,7 +122,10 @@ export class PeerService implements PositionSource, SnapshotSource {
     return store.durable.appliedIndex as LogIndex;
   }
 
-  async *snapshot({ from, position, wantsSize }: SnapshotNeed, held: HeldFiles): AsyncGenerator<Buffer> {
+  async *snapshot(
+    { from, position, wantsSize }: SnapshotNeed,
+    held: HeldFiles,
+  ): AsyncGenerator<Buffer> {
     const { replica, secret } = this;
     if (!this.follows || replica.machine.appliedIndex < from - 1 || !replica.contains(position))
       throw new StrongroomError("PEER_BEHIND", `at entry ${replica.machine.appliedIndex}`);

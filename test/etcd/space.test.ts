@@ -5,7 +5,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { closeAll, leaderOf } from "../../src/cluster/testing/nodes.ts";
 import { fresh, type TestNode } from "../../src/node/testing/harness.ts";
-import { until } from "../../src/platform/testing/wait.ts";
+import { pause, until } from "../../src/platform/testing/wait.ts";
 import { healthPages } from "../../src/servers/admin/health.ts";
 import { isFull } from "../../src/storage/log/etcd/client/channel.ts";
 import {
@@ -109,4 +109,25 @@ test("one member: its log key and its storage key can be retired", async () => {
   await keys.retire(fresh(), old.storage);
   expect([old.log, old.storage].map((id) => stateOf(id)?.state)).toEqual(["retired", "retired"]);
   await a.node.close();
+});
+
+test("a stopped node needs a snapshot only after etcd has been short of space", async () => {
+  const cluster = groupIn(await smallEtcd());
+  const a = await leaderOf([await cluster.open("a", options)]);
+  const b = await cluster.open("b", options);
+  await (await cluster.open("c", options)).node.close();
+  const copiesAfter = async (isEnough: (first: number, writes: number) => boolean) => {
+    for (let writes = 0; !isEnough(a.node.status().log.first, writes); writes++) {
+      await write(a);
+      for (const { node } of [b, a]) await node.checkpoint();
+      await pause(50);
+    }
+    const c = await cluster.open("c", options);
+    await c.node.close();
+    return c.alarms.join().includes("snapshot-received");
+  };
+  expect(await copiesAfter((_first, writes) => writes === 20)).toBe(false);
+  const { last } = a.node.status().log;
+  expect(await copiesAfter((first) => first > last + 2)).toBe(true);
+  await closeAll([a, b]);
 });

@@ -6,9 +6,11 @@
  */
 
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
-import { retry } from "../../base/retry.ts";
+import { type RetryPolicy, retry } from "../../base/retry.ts";
 import { keepAliveTime } from "../../platform/process/scheduler.ts";
+import { stillRunning } from "../../servers/admin/mutations.ts";
 import type { CliContext } from "../context.ts";
+import { renderDuration } from "./progress.ts";
 import type { Options } from "./target.ts";
 
 const attemptsMax = 3;
@@ -54,6 +56,37 @@ export async function change<T>(
     const detail = `repeat the command with --request-id ${requestId}`;
     throw new StrongroomError("ADMIN_OUTCOME_UNKNOWN", detail, { cause: error });
   }
+}
+
+const isRunning = (error: Error): boolean =>
+  isStrongroomError(error, "KEY_OPERATION_TIMEOUT") ||
+  (isStrongroomError(error, "ADMIN_OUTCOME_UNKNOWN") && error.detail.endsWith(stillRunning));
+
+/** Like `change`, for work that grows with the data. Waits while the node says that it runs. */
+export function longChange<T>(
+  context: CliContext,
+  options: Options,
+  call: (requestId: string) => Promise<T>,
+): Promise<T> {
+  return change(context, options, (requestId) => {
+    const policy: RetryPolicy = {
+      backoff: 1,
+      retryIf: isRunning,
+      onRetry: (_error, { elapsedMs }) =>
+        context.err(`request ${requestId} ${stillRunning} after ${renderDuration(elapsedMs)}`),
+    };
+    let isRepeated = false;
+    return retry(keepAliveTime, policy, async () => {
+      try {
+        return await call(requestId);
+      } catch (cause) {
+        if (isRepeated && isStrongroomError(cause, "CLUSTER_NO_LEADER"))
+          throw new StrongroomError("ADMIN_OUTCOME_UNKNOWN", "the leader has failed", { cause });
+        isRepeated = true;
+        throw cause;
+      }
+    });
+  });
 }
 
 /** @throws CONFIRMATION_MISSING unless `--yes` is given. */

@@ -36,7 +36,8 @@ const outageCodes: readonly ErrorCode[] = [
 ];
 
 /**
- * Retries a step until it succeeds, for up to five minutes after its first failure.
+ * Retries a step until it succeeds, for up to five minutes after its first failure, or after the
+ * last progress of a node that is starting.
  * @param step - Must be safe to repeat. It should call `clientOf` itself, because a restarted node
  *   may have a different port. A long step calls `progressed`, after which a failure is a new
  *   outage.
@@ -50,16 +51,28 @@ export async function retryOutages<T>(
 ): Promise<T> {
   const codes = further === "all" ? [] : [...outageCodes, ...further];
   let noticeAtMs = quietMs;
+  let progressedMs = Number.NEGATIVE_INFINITY;
+  const leftMs = (failingMs: number): number =>
+    outageMsMax - Math.min(failingMs, context.clock.monotonicMs() - progressedMs);
   const policy: RetryPolicy = {
     backoff,
-    retryIf: (error, { failingMs }) =>
-      isStrongroomError(error, ...codes) && failingMs < outageMsMax,
+    retryIf: (error, { failingMs }) => isStrongroomError(error, ...codes) && leftMs(failingMs) > 0,
     onRetry: (error, { count, failingMs }) => {
       if (count === 1) noticeAtMs = quietMs;
       if (failingMs < noticeAtMs) return;
-      context.err(`${error.message}: trying again for ${renderDuration(outageMsMax - failingMs)}`);
+      context.err(`${error.message}: trying again for ${renderDuration(leftMs(failingMs))}`);
       noticeAtMs = failingMs + noticeMs;
     },
   };
-  return retry({ clock: context.clock, scheduler: keepAliveScheduler }, policy, step);
+  let startupStep = "";
+  return retry({ clock: context.clock, scheduler: keepAliveScheduler }, policy, (progressed) =>
+    step(progressed).catch((error) => {
+      const isStarting = isStrongroomError(error, "NODE_STARTING");
+      if (isStarting && error.detail !== startupStep) {
+        startupStep = error.detail;
+        progressedMs = context.clock.monotonicMs();
+      }
+      throw error;
+    }),
+  );
 }

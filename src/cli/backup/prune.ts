@@ -5,7 +5,7 @@
  */
 import { type Command, Option } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
-import { change } from "../admin/call.ts";
+import { longChange } from "../admin/call.ts";
 import { addGroupTarget, inGroups } from "../admin/groups.ts";
 import { print, renderTime } from "../admin/print.ts";
 import { clientOf, type Options } from "../admin/target.ts";
@@ -49,7 +49,7 @@ export function addBackupPrune(backup: Command, context: CliContext): void {
       await inGroups(context, options, async (context, options) => {
         const client = await clientOf(context, options);
         if (options.json !== true) context.err("taking a base backup, then deleting…");
-        const answer = await change(context, options, (requestId) =>
+        const answer = await longChange(context, options, (requestId) =>
           client.pruneBackup({ beforeMs, requestId }),
         );
         print(context, options, answer, ({ oldestMs, bases, isComplete }) => [

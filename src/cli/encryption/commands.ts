@@ -4,7 +4,7 @@
  */
 import type { Command } from "commander";
 import type { AdminClient, Done } from "../../servers/admin/client.ts";
-import { change } from "../admin/call.ts";
+import { longChange } from "../admin/call.ts";
 import { addGroupTarget, inGroups } from "../admin/groups.ts";
 import { print, since } from "../admin/print.ts";
 import { clientOf, type Options } from "../admin/target.ts";
@@ -59,7 +59,7 @@ function addStep(encryption: Command, context: CliContext, step: Step): void {
     .action(async (options: Options) => {
       await inGroups(context, options, async (context, options) => {
         const client = await clientOf(context, options);
-        const answer = await change(context, options, (id) => step.call(client, id));
+        const answer = await longChange(context, options, (id) => step.call(client, id));
         print(context, options, answer, (view) => [`${step.doneText}, ${since(view)}`]);
       });
     });

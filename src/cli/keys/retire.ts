@@ -5,7 +5,7 @@
  */
 import type { Command } from "commander";
 import { keyIdOf } from "../admin/arguments.ts";
-import { change, confirmed } from "../admin/call.ts";
+import { change, confirmed, longChange } from "../admin/call.ts";
 import { addGroupTarget, inNamedGroups } from "../admin/groups.ts";
 import { print, since } from "../admin/print.ts";
 import { clientOf, type Options } from "../admin/target.ts";
@@ -48,7 +48,7 @@ export function addKeysRetire(keys: Command, context: CliContext): void {
       confirmed(options, `every wrapped copy of key ${keyId} will be destroyed`);
       await inNamedGroups(context, options, async (context, options) => {
         const client = await clientOf(context, options);
-        const answer = await change(context, options, (requestId) =>
+        const answer = await longChange(context, options, (requestId) =>
           client.retireKey({ keyId, requestId }),
         );
         print(context, options, answer, (view) => [`key ${keyId} is retired, ${since(view)}`]);

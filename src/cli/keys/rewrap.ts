@@ -5,7 +5,7 @@
 import type { Command } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
 import { absoluteSpec } from "../../crypto/kek/spec.ts";
-import { change, confirmed } from "../admin/call.ts";
+import { confirmed, longChange } from "../admin/call.ts";
 import { addGroupTarget, inGroups } from "../admin/groups.ts";
 import { print, since } from "../admin/print.ts";
 import { clientOf, type Options } from "../admin/target.ts";
@@ -56,7 +56,7 @@ async function run(context: CliContext, options: Options): Promise<boolean> {
   if (wanted === 0) return probe(context, options);
   const client = await clientOf(context, options);
   if (add !== null) {
-    const answer = await change(context, options, (requestId) =>
+    const answer = await longChange(context, options, (requestId) =>
       client.addKek({ spec: absoluteSpec(add), requestId }),
     );
     print(context, options, answer, (view) => [`added KEK ${view.kekId}, ${since(view)}`]);
@@ -66,13 +66,13 @@ async function run(context: CliContext, options: Options): Promise<boolean> {
   confirmed(options, `the keys wrapped by KEK ${gone} will be destroyed`);
   const ignoreBackup = options.ignoreBackup === true;
   if (by === null) {
-    const answer = await change(context, options, (requestId) =>
+    const answer = await longChange(context, options, (requestId) =>
       client.removeKek({ kekId: gone, ignoreBackup, requestId }),
     );
     print(context, options, answer, (view) => [`removed KEK ${gone}, ${since(view)}`]);
     return true;
   }
-  const answer = await change(context, options, (requestId) =>
+  const answer = await longChange(context, options, (requestId) =>
     client.replaceKek({ kekId: gone, spec: absoluteSpec(by), ignoreBackup, requestId }),
   );
   print(context, options, answer, (view) => [

@@ -6,7 +6,7 @@
 import type { Command } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
 import { indexOf } from "../admin/arguments.ts";
-import { change, confirmed } from "../admin/call.ts";
+import { change, confirmed, longChange } from "../admin/call.ts";
 import { print, since } from "../admin/print.ts";
 import { addTarget, clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
@@ -49,7 +49,7 @@ export function addKeysSkip(keys: Command, context: CliContext): void {
       if (reason === "") throw new StrongroomError("CONFIG_INVALID", "--reason: must not be empty");
       confirmed(options, `the writes in entry ${index} will be lost`);
       const client = await clientOf(context, options);
-      const answer = await change(context, options, (requestId) =>
+      const answer = await longChange(context, options, (requestId) =>
         client.skipEntry({ index, reason, requestId }),
       );
       // The entry can be skipped even if the node no longer responds.

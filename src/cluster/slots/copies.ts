@@ -80,6 +80,11 @@ export class SlotCopies implements ChangeObserver {
     return this.isScanned ? 1 : Math.min(1, this.keys.passed / Math.max(1, this.keys.all));
   }
 
+  /** The number of keys that must be read again. Their names are held in memory. */
+  get changedKeyCount(): number {
+    return this.changedKeys.size;
+  }
+
   /** The work left for `nextChanged`, as a number of keys. 0 means that the copy is up to date. */
   get changes(): number {
     const elements = this.queue.length + this.values.remaining;
@@ -113,8 +118,10 @@ export class SlotCopies implements ChangeObserver {
    * `next`.
    */
   nextChanged(msMax = partMsMax): MovedKey[] {
+    // A new iterator for each key would pass over all the deleted ones again.
+    const names = this.changedKeys.values();
     return this.part(({ db }) => {
-      const [name] = this.changedKeys;
+      const name = names.next().value;
       if (name !== undefined) this.read(db, Buffer.from(name, "latin1"));
       return name !== undefined;
     }, msMax);

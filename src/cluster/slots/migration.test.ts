@@ -217,3 +217,31 @@ test("slots: the source deletes no key before it has redirected its blocked clie
   await until(async () => (await leader.run("dbsize")) === ":0\r\n");
   await closeAll([...source.members, ...target.members]);
 });
+
+test.for([
+  ["succeeds if the backlog of changes shrinks", 1, / ended .*3300 ?$/],
+  ["ends if the keys keep changing", Infinity, /changing too fast/],
+] as const)("slots: a migration over a slow link %s", async ([, bursts, outcome]) => {
+  const pairs = Array.from({ length: 2000 }, (_, n) => [`{b}${n}`, "v".repeat(1000)]).flat();
+  let written = 0;
+  const target = new Group(1, () => Promise.reject(new StrongroomError("PEER_UNREACHABLE")));
+  const source: Group = new Group(0, async (_, { run }, request) => {
+    const { copies } = leader.migrations;
+    if (copies?.scannedShare === 1 && !leader.held && written++ < bursts)
+      await leader.run("mset", ...pairs);
+    if ((copies?.changes ?? 0) > 0) await pause(16_000);
+    return run((target.leader as Member).migrations, request, signal);
+  });
+  for (const [group, to] of [[source, allSlots] as const, [target, "none"] as const]) {
+    await group.start();
+    const { node } = await leaderOf(group.members);
+    await node.engine.slots.change([{ name: "owned", from: "", to }]);
+  }
+  const leader = source.leader as Member;
+  await leader.run("set", "b", "v");
+  await leader.migrations.begin(1, parseSlots("3300"));
+  await leader.migrations.running;
+  expect(leader.node.engine.slots.rows.get("out")).toMatch(outcome);
+  if (bursts === 1) expect(await target.leader?.run("dbsize")).toBe(":2001\r\n");
+  await closeAll([...source.members, ...target.members]);
+});

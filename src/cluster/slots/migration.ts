@@ -46,8 +46,12 @@ export interface MigrationDeps {
 
 /** Clients are paused only once about this many keys are left. */
 const lastKeysMax = 200;
-/** The time limit for recopying changed keys until at most `lastKeysMax` are left. */
-const catchUpMsMax = 30_000;
+/** Changed keys wait for the end of the scan unless there are more than this. */
+const waitingKeysMax = 200_000;
+/** Beyond this number, their names would use too much memory. */
+const changedKeysMax = 2_000_000;
+/** Recopying ends if the backlog has not shrunk by `lastKeysMax` within this time. */
+const stallMsMax = 30_000;
 /** The maximum time for which clients are paused. */
 const holdMsMax = 3000;
 /** The pause between parts, during which clients are served. */
@@ -91,16 +95,30 @@ class Migration {
     await this.receive();
     for (let part = copies.next(); part !== null; part = copies.next()) {
       await this.send(part);
+      if (copies.changedKeyCount > waitingKeysMax && !(await this.catchUp(waitingKeysMax)))
+        throw failed(tooFast);
       await deps.scheduler.delay(pauseMs);
     }
     while (deps.isErasing()) {
       await this.send(copies.nextChanged());
       await deps.scheduler.delay(copies.changes > 0 ? pauseMs : retryMs);
     }
-    const end = deps.monotonicMs() + catchUpMsMax;
-    while (copies.changes > lastKeysMax && deps.monotonicMs() < end)
-      await this.send(copies.nextChanged());
+    await this.catchUp(lastKeysMax);
     await this.handOver();
+  }
+
+  /** Copies changed keys until this many are left. @returns false if it cannot keep up. */
+  private async catchUp(keysMax: number): Promise<boolean> {
+    const { copies, deps } = this;
+    let best = { changes: Number.POSITIVE_INFINITY, atMs: 0 };
+    for (let { changes } = copies; changes > keysMax; { changes } = copies) {
+      const atMs = deps.monotonicMs();
+      if (changes < best.changes - lastKeysMax) best = { changes, atMs };
+      if (atMs - best.atMs >= stallMsMax) return false;
+      if (copies.changedKeyCount > changedKeysMax) throw failed(tooFast);
+      await this.send(copies.nextChanged());
+    }
+    return true;
   }
 
   /** The target first deletes any keys left over from earlier migrations. */

@@ -9,12 +9,7 @@ import type { Disk, DiskFile } from "../../base/ports.ts";
 import { folders } from "../../replica/api/data-directory.ts";
 import type { HeldFiles } from "../../replica/api/peer-network.ts";
 import type { Replica } from "../../replica/replica.ts";
-import {
-  chunkTextBytes,
-  encodeHeader,
-  SnapshotChunks,
-  snapshotSaltBytes,
-} from "./chunks.ts";
+import { chunkTextBytes, encodeHeader, SnapshotChunks, snapshotSaltBytes } from "./chunks.ts";
 import { emptyFolder, fingerprintOf } from "./files.ts";
 
 let streams = 0;
@@ -44,7 +39,8 @@ export async function* sendSnapshot(
     yield header;
     const chunks = new SnapshotChunks(primitives, secret, header);
     try {
-      for await (const text of texts(replica, directory, held, wantsSize)) yield chunks.seal(text, false);
+      for await (const text of texts(replica, directory, held, wantsSize))
+        yield chunks.seal(text, false);
       yield chunks.seal(Buffer.alloc(0), true);
     } finally {
       chunks.dispose();

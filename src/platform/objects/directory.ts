@@ -154,10 +154,10 @@ async function holdsFile(parent: Pinned, name: string, depth = 1): Promise<boole
 async function walk(
   folder: Pinned,
   path: string,
-  wanted: { prefix: string; after: string; limit: number },
+  wanted: { prefix: string; after: string; limit: number; progressed: () => void },
   found: StoredObject[],
 ): Promise<void> {
-  const { prefix, after, limit } = wanted;
+  const { prefix, after, limit, progressed } = wanted;
   const folders: string[] = [];
   let files: string[] = [];
   // A folder may hold a million records. A few extra names are kept to make up for files that
@@ -172,6 +172,7 @@ async function walk(
   }
   for (const name of [...folders, ...files.sort().slice(0, keptMax)].sort()) {
     if (found.length >= limit) return;
+    progressed();
     if (!name.endsWith("/")) {
       const status = await unless(["ENOENT"], fs.lstat(folder.pathOf(split(name).last)), null);
       if (status !== null) found.push({ name, bytes: status.isFile() ? status.size : 0 });
@@ -188,6 +189,8 @@ interface Call {
   readonly root: Pinned | null;
   readonly held: DisposableStack;
   readonly signal: AbortSignal;
+  /** Extends the timeout. */
+  readonly progressed: () => void;
 }
 
 export class DirectoryObjects implements ObjectStore {
@@ -238,10 +241,10 @@ export class DirectoryObjects implements ObjectStore {
   list(prefix: string, options: ListOptions = {}): Promise<StoredObject[]> {
     const { after = "", limit = Number.POSITIVE_INFINITY } = options;
     const path = prefix.slice(0, prefix.lastIndexOf("/") + 1);
-    return this.#call(requestTimeoutMs(8 << 20), options, async ({ root, held }) => {
+    return this.#call(requestTimeoutMs(8 << 20), options, async ({ root, held, progressed }) => {
       const found: StoredObject[] = [];
       const folder = await folderAt(held, root, split(prefix).folders);
-      if (folder !== null) await walk(folder, path, { prefix, after, limit }, found);
+      if (folder !== null) await walk(folder, path, { prefix, after, limit, progressed }, found);
       return found;
     });
   }
@@ -376,11 +379,11 @@ export class DirectoryObjects implements ObjectStore {
     options: CallOptions | undefined,
     work: (call: Call) => Promise<T>,
   ): Promise<T> {
-    return within({ ...options, url: this.url, ms }, async (signal) => {
+    return within({ ...options, url: this.url, ms }, async (signal, progressed) => {
       await this.#turn(signal);
       try {
         using held = new DisposableStack();
-        return await work({ root: held.use(await this.#findRoot()), held, signal });
+        return await work({ root: held.use(await this.#findRoot()), held, signal, progressed });
       } catch (error) {
         throw failureOf(error, this.url);
       } finally {

@@ -8,8 +8,8 @@ import { afterAll, expect, test } from "vitest";
 import { diskError } from "../testing/memory-file.ts";
 import { MemoryObjects } from "../testing/memory-objects.ts";
 import { checkSystemCalls, intercept } from "../testing/system-calls.ts";
-import { until } from "../testing/wait.ts";
-import { checkCreateOnce, readOnly } from "./objects.ts";
+import { pause, until } from "../testing/wait.ts";
+import { checkCreateOnce, readOnly, within } from "./objects.ts";
 import { openObjectStore, parseDestination } from "./open.ts";
 import { objectStoreSuite } from "./suite.ts";
 
@@ -224,4 +224,14 @@ test("directory: an object whose caller has given up does not get its name", asy
   await expect(store.create("a", Buffer.of(1), { signal: stop.signal })).rejects.toThrow();
   await until(() => fs.readdirSync(join(store.url, ".incoming")).length === 0);
   expect(await store.list("")).toEqual([]);
+});
+
+test("objects: a call times out only without progress", { tags: "virtual-time" }, async () => {
+  const list = (lastStepMs: number) =>
+    within({ url: "/backup", ms: 100 }, async (_signal, progressed) => {
+      for (const ms of [60, 60, 60, 60, lastStepMs]) await pause(ms).then(progressed);
+      return "listed";
+    });
+  expect(await list(60)).toBe("listed");
+  await expect(list(250)).rejects.toThrow("DESTINATION_UNREACHABLE");
 });

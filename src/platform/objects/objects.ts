@@ -78,11 +78,12 @@ export const requestTimeoutMs = (bytes = 0): number => 20_000 + Math.ceil(bytes 
 
 /**
  * Gives up on `work` after `ms`, or when the caller aborts, even if `work` ignores its signal.
+ * @param work - If it calls `progressed` in time, it gets another `ms`.
  * @throws DESTINATION_UNREACHABLE in either case.
  */
 export async function within<T>(
   { url, ms, signal }: CallOptions & { readonly url: string; readonly ms: number },
-  work: (signal: AbortSignal) => Promise<T>,
+  work: (signal: AbortSignal, progressed: () => void) => Promise<T>,
 ): Promise<T> {
   const request = new AbortController();
   const giveUp = (): never => {
@@ -90,13 +91,18 @@ export async function within<T>(
     throw new StrongroomError("DESTINATION_UNREACHABLE", `${url}: no answer in time`);
   };
   if (signal?.aborted) giveUp();
-  const answer = withTimeout(
-    keepAliveScheduler,
-    ms,
-    () => abortable(work(request.signal), signal),
-    giveUp,
-  );
-  return answer.catch((error) => (signal?.aborted ? giveUp() : Promise.reject(error)));
+  let hasProgressed = false;
+  const progressed = (): void => {
+    hasProgressed = true;
+  };
+  const running = abortable(work(request.signal, progressed), signal);
+  const answer = async (): Promise<T> => {
+    hasProgressed = false;
+    return withTimeout(keepAliveScheduler, ms, running, () =>
+      hasProgressed ? answer() : giveUp(),
+    );
+  };
+  return answer().catch((error) => (signal?.aborted ? giveUp() : Promise.reject(error)));
 }
 
 /**

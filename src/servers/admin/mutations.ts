@@ -15,6 +15,9 @@ import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 const idBytes = 16;
 const idPattern = /^[0-9a-f]{32}$/;
 
+/** Ends the detail of ADMIN_OUTCOME_UNKNOWN if only the wait of the client has timed out. */
+export const stillRunning = "is still running";
+
 export interface MutationLimits {
   /** Maximum time that a client waits. */
   readonly waitMsMax: number;
@@ -101,7 +104,7 @@ export class Mutations {
 
   #wait<T>(id: string, outcome: Promise<T>): Promise<T> {
     return withTimeout(keepAliveScheduler, this.#limits.waitMsMax, outcome, () => {
-      throw new StrongroomError("ADMIN_OUTCOME_UNKNOWN", `request ${id}`);
+      throw new StrongroomError("ADMIN_OUTCOME_UNKNOWN", `request ${id} ${stillRunning}`);
     });
   }
 }
