@@ -185,7 +185,7 @@ async function openServed(
   const { clusterOf } = await import("./cluster.ts");
   const waits = setTimeout(() => logger.warn({ etcd: settings.etcd }, "waiting for etcd"), 3000);
   const cluster = await clusterOf(settings, supervised).finally(() => clearTimeout(waits));
-  const converting = { alarm, stopping, version: deps.version };
+  const converting = { alarm, stopping, version: deps.version, ...hooks };
   await supervised?.convert(nodeOptions(settings), converting, cluster.root);
   peers = cluster.network;
   hooks.reloads(cluster.prepareTls);

@@ -132,7 +132,7 @@ interface AdminPortInput {
   readonly settings: Settings;
   readonly dataDir: string;
   readonly auditLog: AuditLog | null;
-  readonly progress: Pick<StartProgress, "text">;
+  readonly progress: Pick<StartProgress, "text"> & Partial<Pick<StartProgress, "ongoing">>;
 }
 
 function servicesOf(
@@ -140,6 +140,7 @@ function servicesOf(
   settings: Settings,
   auditLog: AuditLog | null,
   { backend, listens, commands, queues, risks, redis = () => null }: AttachedNode,
+  ongoing: () => readonly string[],
 ): AdminServices {
   return {
     backend,
@@ -158,7 +159,7 @@ function servicesOf(
     },
     probe: () => backend.keys.probeKeyringFile(),
     pages: {
-      ...healthPages(backend, listens),
+      ...healthPages(backend, listens, ongoing),
       "/metrics": metricsPage(backend, commands, auditLog?.measures, risks),
     },
   };
@@ -224,7 +225,8 @@ export async function openAdminPort(
   }
   return {
     url: server.url,
-    attach: (node) => server.attach(servicesOf(context, settings, auditLog, node)),
+    attach: (node) =>
+      server.attach(servicesOf(context, settings, auditLog, node, () => progress.ongoing ?? [])),
     noteListening: () => runFile.noteListening(),
     noteCertificate: (pem) => runFile.noteCertificate(pem),
     prepareTls: (next) => {

@@ -64,6 +64,8 @@ export interface Listening {
 export interface StartHooks {
   /** Called once the node has locked its data directory. */
   locked(): Promise<void>;
+  loading(done: number, total: number): void;
+  copying(done: number, total: number): void;
   replaying(index: number, last: number): void;
   /** Called when startup has to wait. */
   waiting(reason: string): void;
@@ -177,6 +179,8 @@ async function openWithAdminPort<Node extends ServedNode>(
   const certificates: Reloadable[] = [async (next) => (await opened()).prepareTls(next)];
   const node = await parts.openNode(settings, stop, logger, auditLog ?? noAudit, {
     locked: async () => void (await opened()),
+    loading: (done, total) => progress.advance("loading the index", done, total),
+    copying: (done, total) => progress.advance("copying the data from another node", done, total),
     replaying: (index, last) => progress.replaying(index, last),
     waiting: (reason) => progress.waiting(reason),
     reloads: (prepareTls) => void certificates.push(async (next) => prepareTls(next)),

@@ -100,7 +100,10 @@ async function openBase(replay: Replay, closers: Close[]): Promise<Replica> {
   const keys = { identity: identityOf(document.nodeId), kekSet, keystore, keeper, macs };
   const step = `group ${cut.group}: indexing the store`;
   reader.source.progress(step, 0);
-  const group = await openGroup({ ...system, ...keys, trust: null, keyTurns: new TurnQueue() }, at);
+  const loading = (done: number, total: number) =>
+    reader.source.progress(step, done / (total || 1));
+  const context = { ...system, ...keys, loading, trust: null, keyTurns: new TurnQueue() };
+  const group = await openGroup(context, at);
   closers.push(() => group.close());
   const { replica } = group;
   resumeAtStore(replica);

@@ -36,8 +36,14 @@ function unserved({ state, haltReason, writesRefused, cluster }: NodeStatus, lis
   return cluster?.cutOff == null ? [] : [cluster.cutOff];
 }
 
-function readiness(source: HealthSource, status: NodeStatus, listens: boolean): Page {
+function readiness(
+  source: HealthSource,
+  status: NodeStatus,
+  listens: boolean,
+  ongoing: readonly string[],
+): Page {
   const reasons = unserved(status, listens);
+  if (reasons.length > 0) reasons.push(...ongoing);
   const lines = warnings(source);
   const { writesRefused } = status;
   if (writesRefused !== undefined && isShort(status)) lines.push(writesRefused);
@@ -104,11 +110,18 @@ export function startingPages(progress: () => string): Pages {
   return { "/healthz": alive, "/readyz": starting, "/leaderz": starting, "/metrics": starting };
 }
 
-/** @param listens - True once clients can connect. */
-export function healthPages(source: HealthSource, listens: () => boolean): Pages {
+/**
+ * @param listens - True once clients can connect.
+ * @param ongoing - The progress of a member that is rejoining its group.
+ */
+export function healthPages(
+  source: HealthSource,
+  listens: () => boolean,
+  ongoing = (): readonly string[] => [],
+): Pages {
   return {
     "/healthz": alive,
-    "/readyz": async () => readiness(source, await source.status(), listens()),
+    "/readyz": async () => readiness(source, await source.status(), listens(), ongoing()),
     "/leaderz": async () => leadership(await source.status(), listens()),
   };
 }
