@@ -33,6 +33,8 @@ export interface NodeMetrics {
   /** Time from the append of a batch until its commands were answered, counted per command. */
   readonly writes: Histogram;
   readonly batches: number;
+  /** Lets the key catalog catch up in steps, so that `databases` is quick. */
+  prepareCounts(): Promise<void>;
   /** Number of keys, by database. */
   readonly databases: readonly { readonly db: number; readonly keys: number }[];
   readonly disk: { readonly freeBytes: number; readonly reserveBytes: number };
@@ -122,6 +124,7 @@ export function metricsOf(group: Replica): NodeMetrics {
     get databases() {
       return engine.databases();
     },
+    prepareCounts: () => engine.reads.listings.prepareCounts(),
     disk: space.usage,
     stuckJobs: group.jobs.stuck,
     cluster: clusterMetrics(group),

@@ -120,6 +120,10 @@ test("cluster: ACL users are the same on every node, and every node enforces the
     expect(await ann.call("CLUSTER", "GETKEYSINSLOT", `${slot}`, "9")).toEqual([]);
     ann.disconnect();
   }
+  const slot = Number(await admin.call("CLUSTER", "KEYSLOT", "secret"));
+  await expect.poll(() => admin.cluster("GETKEYSINSLOT", slot, 9)).toContain("secret");
+  const count = await admin.cluster("COUNTKEYSINSLOT", slot);
+  expect(await admin.multi().cluster("COUNTKEYSINSLOT", slot).exec()).toEqual([[null, count]]);
   expect(await admin.call("ACL", "DELUSER", "ann")).toBe(1);
   admin.disconnect();
 });

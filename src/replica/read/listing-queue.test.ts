@@ -116,3 +116,25 @@ test("listing: RANDOMKEY in a small database does not search a large index at on
   expect(searches).toHaveBeenCalled();
   await node.close();
 });
+
+test.for([["dbsize"], ["scan", "0"], ["randomkey"], ["keys", "x"]])(
+  "listing: %s lets others run while many unflushed keys enter the index",
+  async ([name, ...words]) => {
+    const { node, run, send, replica } = await filled();
+    for (const prefix of named("new", 20))
+      await run("mset", ...named(prefix, 1000).flatMap((key) => [key, "v"]));
+    const yields = vi.spyOn(replica.node.scheduler, "yieldNow");
+    const { store } = replica;
+    const markPending = store.markPending.bind(store);
+    const turns = new Set<number>();
+    store.markPending = (...mark) => {
+      turns.add(yields.mock.calls.length);
+      markPending(...mark);
+    };
+    await send(0, name, ...words);
+    expect(turns.size).toBe(3);
+    expect(await send(0, "dbsize")).toEqual(["23080"]);
+    expect((await send(0, "keys", "new:*")).length).toBe(20_000);
+    await node.close();
+  },
+);

@@ -1,8 +1,10 @@
 /**
- * Lets the reads that pass over all keys wait for a listing, while the node serves other clients.
- * The client waits through its `DiskWait`, and its next attempt finds the names. Hazard: a listing
- * holds its names in memory, so only one runs at a time, and it ends when its client is gone. See
- * docs/decisions/0381-listing-keys.md.
+ * Lets the reads that pass over all keys wait for a listing, or for the key catalog, while the node
+ * serves other clients. The client waits through its `DiskWait`, and its next attempt finds the
+ * names.
+ *
+ * Hazard: a listing holds its names in memory, so only one runs at a time, and it ends when its
+ * client is gone. See docs/decisions/0381-listing-keys.md.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -29,6 +31,8 @@ const immediateRecords = 500_000;
 const stepUnits = 1000 * stepEntries;
 /** If FLUSHDB or SWAPDB has interrupted this many listings, the read runs at once. */
 const attemptsMax = 4;
+/** Writes may outpace the catalog, so a read waits for at most this many of its steps. */
+const catchUpStepsMax = 256;
 const everything = Buffer.from("*");
 
 export interface ListingDeps extends Pick<AdmissionDeps, "state"> {
@@ -50,6 +54,9 @@ export class ListingQueue {
   private readonly reader: Pick<Engine, "read">;
   private readonly turns = new TurnQueue();
   private readonly outcomes = new WeakMap<DiskWait, Outcome>();
+  private catchingUp: Promise<void> | null = null;
+  /** The clients whose next attempt does not wait for the catalog again. */
+  private readonly caughtUp = new WeakSet<DiskWait>();
 
   constructor(deps: ListingDeps, reader: Pick<Engine, "read">) {
     this.deps = deps;
@@ -85,6 +92,36 @@ export class ListingQueue {
     return null;
   }
 
+  /** @returns true if the client must wait, because the catalog lacks many unflushed keys. */
+  awaitsCatalog({ catalog: need }: CommandSpec, wait: DiskWait): boolean {
+    if (need === undefined || this.caughtUp.delete(wait) || !this.deps.catalog.isBehind(need))
+      return false;
+    wait.isWaiting = true;
+    void this.catchUp().then(() => {
+      this.caughtUp.add(wait);
+      wait.isWaiting = false;
+      wait.resume();
+    });
+    return true;
+  }
+
+  /** The same wait for a caller that is not a client. */
+  async prepareCounts(): Promise<void> {
+    if (this.deps.catalog.isBehind("counts")) await this.catchUp();
+  }
+
+  private catchUp(): Promise<void> {
+    const { catalog, scheduler, state } = this.deps;
+    const markAll = async (): Promise<void> => {
+      let steps = 0;
+      do await scheduler.yieldNow();
+      while (state.isRunning && catalog.markSome() && ++steps < catchUpStepsMax);
+      this.catchingUp = null;
+    };
+    this.catchingUp ??= markAll();
+    return this.catchingUp;
+  }
+
   private isLong({ readKind }: CommandSpec, db: number): boolean {
     const { catalog, machine } = this.deps;
     const { holds, entries } = machine.databases.resident;
@@ -112,7 +149,7 @@ export class ListingQueue {
     try {
       for (let position: ListingPosition | null | "replaced" = start; position !== null; ) {
         if (position === "replaced") return null;
-        await scheduler.yieldNow();
+        await (databases.resident.holds === "all" ? scheduler.yieldNow() : this.catchUp());
         position = await readLocally(this.reader, step(position));
       }
       return listing.finish();

@@ -76,7 +76,7 @@ export class ReadRunner implements Reader {
   private readonly hooks: EngineHooks;
   /** Times the commands of transactions. */
   private readonly stopwatch: CommandTimer;
-  private readonly listings: ListingQueue;
+  readonly listings: ListingQueue;
   private readonly readBudget: ReadBudget;
   /** The negative id of the transaction whose reads are running, or 0 if there is none. */
   private transaction = 0;
@@ -162,6 +162,7 @@ export class ReadRunner implements Reader {
   ): void {
     const { state, machine, search } = this.deps;
     if (state.haltedBy !== null) throw halted(state.haltedBy);
+    if (wait !== undefined && this.listings.awaitsCatalog(spec, wait)) return;
     const isScript = spec.readKind === "script";
     // Observers see the commands of a script immediately, so it must not run twice.
     if (isScript && wait !== undefined) this.prepare(client, spec, db, args, user, wait);
@@ -224,6 +225,7 @@ export class ReadRunner implements Reader {
     user: string | null,
     wait: DiskWait,
   ): void {
+    if (this.listings.awaitsCatalog(spec, wait)) return;
     if (
       !this.cold.mayMiss(spec, db, args) ||
       this.hasRecords(client, [{ spec, db, args, user }], [], wait)

@@ -12,7 +12,7 @@ import type { KeyCatalog, ScanPage } from "../../state/keyspace/api.ts";
 import type { MemberVisitor } from "../../state/keyspace/collections.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import { copyBytes } from "../../state/keyspace/pages/page/layout.ts";
-import { flag } from "../../state/keyspace/resident/entries.ts";
+import { flag, pinned } from "../../state/keyspace/resident/entries.ts";
 import { expirySecondsMax } from "../../state/keyspace/resident/ports.ts";
 import type { Store, VisitRoot } from "../../storage/store/store.ts";
 import type { RecordLoader } from "./record-loader.ts";
@@ -20,8 +20,8 @@ import {
   countKeys,
   EntriesByPhysical,
   eachName,
-  hasPhysical,
   isAlive,
+  MarkedEntries,
   type NameVisitor,
 } from "./resident-keys.ts";
 
@@ -36,6 +36,12 @@ const stepUnits = 20_000;
 const slotUnits = 2;
 /** Number of entries that can be counted in the time that one keyed hash takes. */
 const entriesPerMark = 64;
+/** The same for a lookup in the index. */
+const entriesPerLookup = 8;
+/** Counting this many entries takes a few milliseconds. */
+const quickCountEntries = 1 << 20;
+/** Number of entries that `markSome` marks. */
+const stepMarks = 8192;
 /** Keys that one step of `unexpired` visits. */
 const stepKeys = 10_000;
 
@@ -53,7 +59,7 @@ export class NodeKeyCatalog implements KeyCatalog {
   private databases: Databases | null = null;
   private flusher: Flushing | null = null;
   /** Unflushed entries that are marked in the index, by physical key. */
-  private readonly marks = new Map<string, number>();
+  private readonly marks = new MarkedEntries();
   private readonly inMemory = new EntriesByPhysical();
   /** The expiry of the key whose name was returned last. */
   private expireAt = 0;
@@ -89,26 +95,58 @@ export class NodeKeyCatalog implements KeyCatalog {
 
   /** Number of keys and pages in the index, including those that the next flush will add. */
   get indexRecords(): number {
-    return (
-      this.deps.store.indexRecords + this.flushing.length + this.data.resident.dirty.view.length
-    );
+    return this.deps.store.indexRecords + this.unflushed;
   }
 
   /** Marks all unflushed entries in the index. */
   private resolve(): void {
-    this.charge((this.flushing.length + this.data.resident.dirty.view.length) * slotUnits);
-    for (const id of this.flushing) this.mark(id);
-    for (const id of this.data.resident.dirty.view) this.mark(id);
+    this.charge(this.unflushed * slotUnits);
+    this.markSome(Number.POSITIVE_INFINITY);
+  }
+
+  /** Marks up to `countMax` unflushed entries. @returns true if there are more. */
+  markSome(countMax = stepMarks): boolean {
+    let left = countMax;
+    for (const ids of [this.flushing, this.data.resident.dirty.view])
+      for (let at = 0; at < ids.length; at++) {
+        if (!this.needsMark(ids[at])) continue;
+        if (left-- === 0) return true;
+        this.mark(ids[at]);
+      }
+    return false;
+  }
+
+  private get unflushed(): number {
+    return this.flushing.length + this.data.resident.dirty.length;
+  }
+
+  private get unmarked(): number {
+    let count = 0;
+    for (const ids of [this.flushing, this.data.resident.dirty.view])
+      for (let at = 0; at < ids.length; at++) if (this.needsMark(ids[at])) count++;
+    return count;
+  }
+
+  /** True if a read should wait for several calls of `markSome`, instead of marking all at once. */
+  isBehind(need: "counts" | "names"): boolean {
+    const { holds, entries } = this.data.resident;
+    if (need === "counts" && holds === "all" && entries.top <= quickCountEntries) return false;
+    return this.unflushed > stepMarks && this.unmarked > stepMarks;
+  }
+
+  private needsMark(id: number): boolean {
+    const { entries } = this.data.resident;
+    const flags = entries.flags(id);
+    const counted = (flags & flag.deleted) === 0 ? flag.countedPresent : flag.countedDeleted;
+    if ((flags & counted) !== 0 || (flags & pinned) === 0) return false;
+    return this.data.isLive(entries.keyspace(id));
   }
 
   private mark(id: number): void {
     const { entries } = this.data.resident;
     const flags = entries.flags(id);
     const exists = (flags & flag.deleted) === 0;
-    if ((flags & (exists ? flag.countedPresent : flag.countedDeleted)) !== 0) return;
-    if ((flags & (flag.dirty | flag.frozen | flag.flushing)) === 0) return;
     const keyspace = entries.keyspace(id);
-    if (!this.data.isLive(keyspace)) return;
     const at = entries.physicalAt(id);
     const buffer = entries.buffer(id);
     if ((flags & flag.physical) === 0) {
@@ -122,7 +160,7 @@ export class NodeKeyCatalog implements KeyCatalog {
       others | flag.physical | (exists ? flag.countedPresent : flag.countedDeleted),
     );
     this.deps.store.markPending(buffer, at, keyspace, exists);
-    if (exists) this.marks.set(buffer.toString("latin1", at, at + 16), id);
+    if (exists) this.marks.add(entries, id);
   }
 
   /** Called after a flush, when the index contains the flushed keys and the marks are obsolete. */
@@ -140,9 +178,10 @@ export class NodeKeyCatalog implements KeyCatalog {
 
   /** The counts by keyspace, or null if some records are only on disk or if marking is faster. */
   private countInMemory(): ReturnType<typeof countKeys> | null {
-    const { holds, entries, dirty } = this.data.resident;
-    const unflushed = this.flushing.length + dirty.view.length;
-    if (holds !== "all" || entries.top > unflushed * entriesPerMark) return null;
+    const { holds, entries } = this.data.resident;
+    if (holds !== "all") return null;
+    if (entries.top > this.unmarked * entriesPerMark + this.unflushed * entriesPerLookup)
+      return null;
     this.charge(entries.top * slotUnits);
     return countKeys(entries);
   }
@@ -170,7 +209,7 @@ export class NodeKeyCatalog implements KeyCatalog {
 
   /** Whether a key that a scan has visited is unexpired, or null if the index is inconclusive. */
   private isAliveByIndex(physical: Buffer): boolean | null {
-    if (this.marks.size > 0 && this.marks.has(physical.toString("latin1", 0, 16))) return null;
+    if (this.marks.find(this.data.resident.entries, physical) !== 0) return null;
     const { nowMs } = this.data;
     const seconds = this.deps.store.expiryOf(physical, 0);
     if (seconds < 0) return null;
@@ -216,7 +255,9 @@ export class NodeKeyCatalog implements KeyCatalog {
     if (entries.keyspace(id) !== keyspace) return 0;
     const flags = entries.flags(id);
     if ((flags & (flag.dirty | flag.frozen | flag.flushing)) === 0) return 0;
-    const known = this.deps.store.expires(entries.buffer(id), entries.physicalAt(id));
+    const { store } = this.deps;
+    const known =
+      store.expiring(keyspace) > 0 && store.expires(entries.buffer(id), entries.physicalAt(id));
     const expires = entries.expireAt(id) !== 0 && (flags & flag.deleted) === 0;
     return Number(expires) - Number(known);
   }
@@ -330,9 +371,8 @@ export class NodeKeyCatalog implements KeyCatalog {
   private nameOf(keyspace: number, physical: Buffer): Buffer | null {
     const { resident, nowMs } = this.data;
     const { entries } = resident;
-    const marked = this.marks.size === 0 ? 0 : this.marks.get(physical.toString("latin1", 0, 16));
-    if (marked !== undefined && marked !== 0 && hasPhysical(entries, marked, physical))
-      return this.liveName(marked, nowMs);
+    const marked = this.marks.find(entries, physical);
+    if (marked !== 0) return this.liveName(marked, nowMs);
     const root = this.deps.source.loadPhysical(physical, 0);
     if (root === null) return null;
     const { buffer, keyStart, valueStart } = root;

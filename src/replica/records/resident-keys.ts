@@ -10,6 +10,7 @@ import {
   pageBit,
   physicalBytes,
 } from "../../state/keyspace/resident/entries.ts";
+import { resized } from "../../state/keyspace/resident/hash-table.ts";
 
 /** Number of ids in one bucket of the table. */
 const ways = 4;
@@ -28,11 +29,14 @@ const pageIds = 1024;
 /** Number of keys in each keyspace, and of those with an expiry. Expired keys are included. */
 export function countKeys(entries: EntryTable): Map<number, { keys: number; expires: number }> {
   const counts = new Map<number, { keys: number; expires: number }>();
-  for (let id = 1; id <= entries.top; id++) {
+  let last = 0;
+  let count = { keys: 0, expires: 0 };
+  for (let id = entries.top; id > 0; id--) {
     const keyspace = entries.keyspace(id);
     const flags = entries.flags(id);
     if (flags === 0 || (flags & flag.deleted) !== 0 || keyspace >= pageBit) continue;
-    const count = counts.get(keyspace) ?? { keys: 0, expires: 0 };
+    if (keyspace !== last) count = counts.get(keyspace) ?? { keys: 0, expires: 0 };
+    last = keyspace;
     if (count.keys++ === 0) counts.set(keyspace, count);
     if (entries.expireAt(id) !== 0) count.expires++;
   }
@@ -68,7 +72,7 @@ const isHashed = (entries: EntryTable, id: number): boolean =>
   id <= entries.top && (entries.flags(id) & flag.physical) !== 0;
 
 /** False for an id that is unused or has been reused for another key. */
-export function hasPhysical(entries: EntryTable, id: number, physical: Buffer): boolean {
+function hasPhysical(entries: EntryTable, id: number, physical: Buffer): boolean {
   if (!isHashed(entries, id)) return false;
   const buffer = entries.buffer(id);
   const at = entries.physicalAt(id);
@@ -142,5 +146,45 @@ export class EntriesByPhysical {
         return true;
       }
     return false;
+  }
+}
+
+/**
+ * Finds the entries that were added to it by their physical keys. Unlike `EntriesByPhysical`, it
+ * never omits one. Its slots are those of hash-table.ts.
+ */
+export class MarkedEntries {
+  private slots: Int32Array = new Int32Array(4);
+  private count = 0;
+
+  clear(): void {
+    detachBuffer(this.slots);
+    this.slots = new Int32Array(4);
+    this.count = 0;
+  }
+
+  add(entries: EntryTable, id: number): void {
+    if (this.count * 4 >= this.slots.length) this.slots = resized(this.slots, this.count * 8);
+    const { slots } = this;
+    const hash = entries.buffer(id).readInt32LE(entries.physicalAt(id));
+    let at = this.homeOf(hash);
+    for (; slots[at + 1] !== 0; at = (at + 2) & (slots.length - 1))
+      if (slots[at] === hash && slots[at + 1] === id) return;
+    slots[at] = hash;
+    slots[at + 1] = id;
+    this.count++;
+  }
+
+  /** @returns 0 if there is no such entry. */
+  find(entries: EntryTable, physical: Buffer): number {
+    const { slots } = this;
+    const hash = physical.readInt32LE(0);
+    for (let at = this.homeOf(hash); slots[at + 1] !== 0; at = (at + 2) & (slots.length - 1))
+      if (slots[at] === hash && hasPhysical(entries, slots[at + 1], physical)) return slots[at + 1];
+    return 0;
+  }
+
+  private homeOf(hash: number): number {
+    return (hash >>> 5) & (this.slots.length - 2);
   }
 }

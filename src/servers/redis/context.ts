@@ -243,6 +243,8 @@ export interface ServerCommand extends CommandDocs {
   readonly endsProcess?: true;
   /** Error with which the command is refused before it is queued. */
   readonly refusal?: string;
+  /** True if the command counts the keys, and may have to wait like DBSIZE. */
+  countsKeys?(args: Args): boolean;
   /** Error that EXEC returns instead of running the command. */
   readonly refusedInExec?: string;
   /**

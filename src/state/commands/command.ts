@@ -385,6 +385,8 @@ export interface CommandDefinition<Parsed = unknown> extends CommandDocs {
    * - `any-key`: the same for all names, if the database has only a few of the node's keys.
    */
   readonly readKind?: "one-value" | "script" | "search" | "matching-keys" | "any-key";
+  /** What the read needs from the key catalog, which may first have to catch up with many writes. */
+  readonly catalog?: "counts" | "names";
   /** The write changes the definitions of search indexes, which all groups of a cluster share. */
   readonly changesIndexes?: true;
   /**
@@ -484,6 +486,7 @@ const absentFields: Record<keyof CommandDefinition, undefined> = {
   isLocal: undefined,
   touches: undefined,
   readKind: undefined,
+  catalog: undefined,
   changesIndexes: undefined,
   categories: undefined,
   parse: undefined,

@@ -146,6 +146,7 @@ export function metricsPage(
   return async () => {
     probes.refresh();
     const machines = await recentMachines();
+    await source.metrics().prepareCounts();
     snapshot = {
       machines,
       node: source.metrics(),

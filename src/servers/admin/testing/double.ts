@@ -184,6 +184,7 @@ export class NodeDouble implements AdminBackend, KeyOperations {
       alarmCodes: new Map(),
       writes: this.writes,
       batches: 2,
+      prepareCounts: async () => {},
       databases: [{ db: 0, keys: 3 }],
       hits: 1,
       misses: 1,

@@ -6,6 +6,7 @@
 import { RespParser } from "../../../resp/parser.ts";
 import { Args } from "../../../state/commands/args.ts";
 import { arityFits } from "../../../state/commands/errors.ts";
+import { dbsize } from "../../../state/commands/keys/dbsize.ts";
 import { exists } from "../../../state/commands/keys/exists.ts";
 import type { ConnectionServer } from "../connection-api.ts";
 import type { Session, TableEntry } from "../context.ts";
@@ -83,8 +84,10 @@ export class LookAhead {
    * Prefetches for a server command with keys, such as WATCH. @returns false if it must wait for
    * the disk.
    */
-  prepareKeys({ access }: TableEntry, args: Args): boolean {
-    if (!access.hasKeys) return true;
+  prepareKeys({ access, server }: TableEntry, args: Args): boolean {
+    if (server?.countsKeys?.(args) === true)
+      this.server.engine.prepareRead(this.reader, dbsize, 0, new Args(), null, this.diskWait);
+    if (!access.hasKeys) return !this.diskWait.isWaiting;
     const found = access.findKeys(args).filter(({ at }) => at < args.count);
     const keys = Args.from(found.map(({ at }) => args.bytes(at)));
     const { reader } = this;

@@ -19,6 +19,7 @@ export const dbsize = defineCommand<null>({
   categories: ["keyspace"],
   summary: "Counts the keys of this database",
   complexity: "O(1)",
+  catalog: "counts",
   parse: () => null,
   run({ db, keyspace }, _, reply) {
     reply.integer(keyspace.directory.count(db.number));

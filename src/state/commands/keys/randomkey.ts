@@ -26,6 +26,7 @@ export const randomkey = defineCommand<null>({
   since: "1.0.0",
   summary: "Picks a key of this database at random",
   complexity: "O(1)",
+  catalog: "names",
   parse: () => null,
   readKind: "any-key",
   run({ db, keyspace, listed }, _, reply) {

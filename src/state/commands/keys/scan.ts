@@ -28,6 +28,7 @@ export const scan = defineCommand<Parsed>({
   complexity: "O(COUNT) per call",
   arguments: "cursor:integer pattern:pattern=MATCH? count:integer=? type:string=^6.0.0?",
   touches: false,
+  catalog: "names",
   parse: (args) => ({ cursor: scanCursor(args, 0), options: scanOptions(args, "scan") }),
   run({ db, keyspace }, { cursor, options }, reply) {
     const { count, type } = options;

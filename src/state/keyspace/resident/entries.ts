@@ -13,7 +13,7 @@ import { assert } from "../../../base/assert.ts";
 import { detachBuffer, sameBytes } from "../../../base/bytes.ts";
 import { type HashSecret, hashIn, hashSecret } from "../pages/hash.ts";
 import { Arena, slotBytesMax } from "./arena.ts";
-import { putSlot, shiftBack, slotOf } from "./hash-table.ts";
+import { putSlot, resized, shiftBack, slotOf } from "./hash-table.ts";
 
 export const flag = {
   type: 15,
@@ -431,11 +431,7 @@ export class EntryTable {
   }
 
   private resizeShard(number: number, length: number): Int32Array {
-    const old = this.shards[number];
-    const shard = new Int32Array(length);
-    for (let at = 0; at < old.length; at += 2)
-      if (old[at + 1] !== 0) putSlot(shard, old[at], old[at + 1]);
-    detachBuffer(old);
+    const shard = resized(this.shards[number], length);
     this.shards[number] = shard;
     this.moves++;
     return shard;

@@ -2,6 +2,7 @@
  * One shard of the hash table: linear probing over slots `hash, id`, where id 0 marks a free slot.
  * @module
  */
+import { detachBuffer } from "../../../base/bytes.ts";
 
 /**
  * Inserts a slot. The low bits of the hash select the shard, and the bits above them select the
@@ -13,6 +14,15 @@ export function putSlot(shard: Int32Array, hash: number, id: number): void {
   while (shard[at + 1] !== 0) at = (at + 2) & mask;
   shard[at] = hash;
   shard[at + 1] = id;
+}
+
+/** Returns a shard of `length` words with the slots of `old`, which is freed. */
+export function resized(old: Int32Array, length: number): Int32Array {
+  const shard = new Int32Array(length);
+  for (let at = 0; at < old.length; at += 2)
+    if (old[at + 1] !== 0) putSlot(shard, old[at], old[at + 1]);
+  detachBuffer(old);
+  return shard;
 }
 
 /** Returns the position of a slot that is in the shard. */

@@ -7,15 +7,18 @@ import type { Call } from "../../context.ts";
 import { always, command } from "../define.ts";
 import { sections } from "./info/sections.ts";
 
-/** Replies with the sections in `all` that the arguments select. */
-export function writeSections({ server, args, reply }: Call, all: typeof sections): void {
+function selected(args: Call["args"], all: typeof sections): typeof sections {
   const asked = Array.from({ length: args.count }, (_, i) => args.text(i).toLowerCase());
   const every = asked.includes("all") || asked.includes("everything");
   const usual = asked.length === 0 || asked.includes("default");
-  const shown = all.filter(
+  return all.filter(
     ({ name, extra }) => every || (usual && !extra) || asked.includes(name.toLowerCase()),
   );
-  const text = shown
+}
+
+/** Replies with the sections in `all` that the arguments select. */
+export function writeSections({ server, args, reply }: Call, all: typeof sections): void {
+  const text = selected(args, all)
     .map(({ name, fields }) => {
       const lines = fields(server).map(([field, value]) => `${field}:${value}\r\n`);
       return `# ${name}\r\n${lines.join("")}`;
@@ -32,5 +35,6 @@ export const info = command({
   since: "1.0.0",
   summary: "Reports the state and the counters of this node, by section",
   arguments: "section?*",
+  countsKeys: (args) => selected(args, sections).some(({ name }) => name === "Keyspace"),
   run: (call) => writeSections(call, sections),
 });
