@@ -385,7 +385,7 @@ export interface CommandDefinition<Parsed = unknown> extends CommandDocs {
    * - `any-key`: the same for all names, if the database has only a few of the node's keys.
    */
   readonly readKind?: "one-value" | "script" | "search" | "matching-keys" | "any-key";
-  /** What the read needs from the key catalog, which may first have to catch up with many writes. */
+  /** What the read needs from the key catalog, which may first have to catch up. */
   readonly catalog?: "counts" | "names";
   /** The write changes the definitions of search indexes, which all groups of a cluster share. */
   readonly changesIndexes?: true;
