@@ -37,7 +37,7 @@ export class StartProgress {
     return entry === 0 ? this.step : `replaying log entry ${entry} of ${last}`;
   }
 
-  /** The copy or load that is under way, if any. A member may need one at any time. */
+  /** The copy or load that is in progress, if any. A member may need one at any time. */
   get ongoing(): string[] {
     const isRecent = this.clock.monotonicMs() - this.measured.lastMs < recentMs;
     return isRecent && this.entry === 0 ? [this.step] : [];
