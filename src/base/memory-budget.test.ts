@@ -1,6 +1,13 @@
 // Goal: the default settings fit into any container, and a cache that cannot fit is refused.
+
 import { expect, test } from "vitest";
-import { cacheBytesFor, cacheProblem, valueBytesFor } from "./memory-budget.ts";
+import {
+  cacheBytesBeside,
+  cacheBytesFor,
+  cacheProblem,
+  indexBytesFor,
+  valueBytesFor,
+} from "./memory-budget.ts";
 
 const mebibyte = 1 << 20;
 
@@ -27,4 +34,16 @@ test("memory budget: a cache that cannot fit is refused with the sum", () => {
       "has 512 MiB; use at most 320mb",
   );
   expect(cacheProblem(320 * mebibyte, 512 * mebibyte)).toBeNull();
+});
+
+test.for([512, 1024, 12_288])("memory: %i MiB hold the index and the cache at any size", (mib) => {
+  const memory = mib * 2 ** 20;
+  const cache = cacheBytesFor(memory);
+  const indexMax = indexBytesFor(memory);
+  expect(cacheBytesBeside(indexMax / 4, cache, memory)).toBe(cache);
+  for (let index = 0; index <= indexMax; index += indexMax / 16) {
+    const left = cacheBytesBeside(index, cache, memory);
+    expect(index + left).toBeLessThan((memory - 2 ** 28) * 0.85);
+    expect(left).toBeGreaterThan(cache / 8);
+  }
 });

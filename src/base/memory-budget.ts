@@ -25,9 +25,9 @@ const valueBytesMax = 512 * mebibyte;
 const valueShare = 1 / 16;
 const searchShare = 1 / 4;
 const criticalShare = 4 / 5;
-/** The shares of a full index, and of the cache beside it. The rest is left for requests. */
+/** The shares of a full index and of the cache beside it. Requests and compaction need the rest. */
 const indexShare = 3 / 4;
-const squeezedCacheShare = 1 / 8;
+const squeezedCacheShare = 1 / 12;
 /** An upper bound for a used slot of the index, with its share of the free ones. */
 export const indexSlotBytes = 64;
 const indexBytesMin = 16 * mebibyte;
@@ -62,16 +62,22 @@ export const memoryBytesFor = (records: number): number =>
   spareBytes + Math.ceil((records * indexSlotBytes) / liveSlotsShare / indexShare);
 
 /**
- * The largest cache that fits beside an index. It falls steadily from all that `cacheProblem`
- * allows to a small share.
- * @param otherBytes - The memory of search indexes and of etcd.
+ * The part of a cache that fits beside an index. The two share the index's memory, except that the
+ * cache keeps a small share as long as the index is within its limit.
+ * @param memoryBytes - Without search indexes and etcd.
  */
-export function cacheBytesBeside(indexBytes: number, memoryBytes: number, otherBytes: number) {
-  const most = memoryBytes - runtimeBytes;
-  const least = (memoryBytes - otherBytes - spareBytes) * squeezedCacheShare;
-  const filled = indexBytes / indexBytesFor(memoryBytes - otherBytes);
-  return within(most - (most - least) * filled, cacheBytesMin, Number.MAX_SAFE_INTEGER);
+export function cacheBytesBeside(indexBytes: number, cacheBytes: number, memoryBytes: number) {
+  const indexBytesMax = indexBytesFor(memoryBytes);
+  const filled = indexBytes / (indexBytesMax * liveSlotsShare);
+  const shared = Math.max(cacheBytes, indexBytesMax) * (1 - filled);
+  const excess = Math.max(0, indexBytes - indexBytesMax);
+  const kept = Math.max(0, memoryBytes - spareBytes) * squeezedCacheShare - excess;
+  return Math.floor(Math.min(cacheBytes, Math.max(Math.max(shared, 0) + kept, cacheBytesMin)));
 }
+
+/** The largest default segment. Flushes and compactions keep the hints of several in memory. */
+export const segmentBytesFor = (memoryBytes: number): number =>
+  within(memoryBytes / 32, 16 * mebibyte, Number.MAX_SAFE_INTEGER);
 
 /** The soft limit for the etcd member that `cluster init` runs beside a node. */
 export const etcdBytesFor = (memoryBytes: number): number => Math.floor(memoryBytes * etcdShare);

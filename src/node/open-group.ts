@@ -6,7 +6,7 @@
 
 import { StrongroomError } from "../base/errors.ts";
 import type { Build } from "../base/feature-level.ts";
-import { entryBytesFor } from "../base/memory-budget.ts";
+import { entryBytesFor, segmentBytesFor } from "../base/memory-budget.ts";
 import { activeKey, bornEncrypted, migratedAt } from "../control/document.ts";
 import { explainStoreFailure, type Reconciliation, reconcile } from "../control/reconcile.ts";
 import { fromRecords } from "../control/restore.ts";
@@ -105,7 +105,11 @@ async function openStore(
 ): Promise<SegmentStore> {
   const { options, disk, random, scheduler, primitives, alarm } = node;
   const { document } = node.keeper;
-  const { segmentBytes, idleBytes, outputBytes } = fileSizesOf(disk, options);
+  const { segmentBytes, idleBytes, outputBytes } = fileSizesOf(
+    disk,
+    options,
+    segmentBytesFor(node.settings.memoryBytes),
+  );
   const workers = options.worker !== false;
   const scratch = disk instanceof ScratchDisk ? disk.place : null;
   const executors = workers

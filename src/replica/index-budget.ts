@@ -83,7 +83,7 @@ export class IndexBudget {
   get cacheBytes(): number {
     const { node, store } = this.parts;
     const { cacheBytes, memoryBytes } = node.settings;
-    return Math.min(cacheBytes, cacheBytesBeside(store.indexBytes, memoryBytes, this.otherBytes));
+    return cacheBytesBeside(store.indexBytes, cacheBytes, memoryBytes - this.otherBytes);
   }
 
   get isFull(): boolean {

@@ -24,9 +24,13 @@ const outputShare = 7 / 8;
 const outputBytesMax = 56 << 20;
 
 /** The data directory must exist. */
-export function fileSizesOf(disk: Disk, options: NodeOptions): FileSizes {
+export function fileSizesOf(
+  disk: Disk,
+  options: NodeOptions,
+  segmentBytesMax = Infinity,
+): FileSizes {
   const usual = fileBytesFor(disk.volumeBytes(options.dataDir));
-  const { segmentBytes = usual, logFileBytes = usual } = options;
+  const { segmentBytes = Math.min(usual, segmentBytesMax), logFileBytes = usual } = options;
   return {
     segmentBytes,
     logFileBytes,

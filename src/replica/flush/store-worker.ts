@@ -7,6 +7,7 @@
 import { readlinkSync } from "node:fs";
 import { constants, setPriority } from "node:os";
 import { parentPort, workerData } from "node:worker_threads";
+import { detachBuffer } from "../../base/bytes.ts";
 import { loadPrimitives } from "../../platform/crypto/primitives.ts";
 import { systemRandom } from "../../platform/crypto/random.ts";
 import { NodeDisk } from "../../platform/disk/disk.ts";
@@ -45,5 +46,8 @@ function movable(outcome: JobOutcome): ArrayBuffer[] {
 
 parentPort?.on("message", (job: Job) => {
   const outcome = writer.execute(job);
+  // This thread rarely collects garbage, so its copies of the lists would pile up.
+  if (job.type === "copy")
+    for (const list of [job.list.headers, job.list.table]) detachBuffer(list);
   parentPort?.postMessage(outcome, movable(outcome));
 });

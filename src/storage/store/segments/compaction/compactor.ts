@@ -31,7 +31,7 @@ import { type RewriteProgress, type RewriteRequest, RewriteRequests } from "./re
 const busyShare = 1 / 2;
 const victimsMax = 32;
 /** A compaction keeps about 63 bytes for each record of its segments in memory. */
-const recordsMax = 1 << 19;
+const recordsMax = 1 << 18;
 /** The index is crowded if fewer than this fraction of its slots are free, and more are dead. */
 const spareSlotsShare = 1 / 10;
 /** An open segment that is almost entirely dead is closed early only if that frees this much. */
