@@ -18,6 +18,7 @@ import type { Proof, ProofCount } from "../replica/api/key-api.ts";
 import { evidenceOf } from "../replica/keystate/key-usage.ts";
 import { hasUnknownBackup } from "./backup-keys.ts";
 import type { KeyFiles } from "./key-files.ts";
+import { retainedEntries } from "./retained-entries.ts";
 
 const domain = "strongroom/1/proof\0";
 /** The kind of MAC key that signs a proof. */
@@ -122,11 +123,11 @@ function count(
 }
 
 async function wrappedKeysInLog(
-  { log }: KeyFiles,
+  replica: KeyFiles,
   keyId: number,
 ): Promise<{ bytes: Uint8Array }[]> {
   const found: { bytes: Uint8Array }[] = [];
-  for await (const { entry } of log.follow(log.first, log.last)) {
+  for await (const { entry } of retainedEntries(replica)) {
     if (entryHeaderIn(entry)?.keyId !== 0) continue;
     const bootstrap = bootstrapIn(entry);
     if (bootstrap !== null) {

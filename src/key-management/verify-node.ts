@@ -20,6 +20,7 @@ import {
   readEntryHeader,
 } from "../formats/codec/log-entry.ts";
 import type { Replica } from "../replica/replica.ts";
+import { retainedEntries } from "./retained-entries.ts";
 
 interface VerifyFinding {
   /** A code from the error table. */
@@ -159,7 +160,8 @@ class Verification {
     let read = 0;
     let next = log.first as number;
     try {
-      for await (const { index, entry } of log.follow(log.first, log.last)) {
+      for await (const { index, entry } of retainedEntries(this.replica)) {
+        if (index !== next) this.logDigest = null;
         next = index + 1;
         read += entry.length;
         try {
