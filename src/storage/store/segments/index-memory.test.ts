@@ -41,6 +41,10 @@ test("index memory: a start reserves room for the keys, not for their old versio
   await store.close();
   expect(store.indexBytes).toBe(0);
   expect(() => readText(store, "k1")).toThrow("STORE_CLOSED");
+  expect(() => store.scan(1, 0n, 1, () => {})).toThrow("STORE_CLOSED");
+  expect(() => store.scanRecords(0n, 1, () => {})).toThrow("STORE_CLOSED");
+  expect(() => store.expiryOf(Buffer.alloc(16), 0)).toThrow("STORE_CLOSED");
+  expect(() => store.random(1, 0.5)).toThrow("STORE_CLOSED");
 });
 
 test("index memory: loading pauses, reports its progress, and can be cancelled", async () => {

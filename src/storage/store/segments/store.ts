@@ -144,9 +144,14 @@ export class SegmentStore implements Store {
     return this.flusher.durable;
   }
 
-  get(physical: Uint8Array, at: number): OpenedRecord | null {
+  /** Closing frees the index, which a reader must not mistake for an empty database. */
+  private get openIndex(): StoreState["index"] {
     if (this.isClosed) throw new StrongroomError("STORE_CLOSED");
-    const { index } = this.storeState;
+    return this.storeState.index;
+  }
+
+  get(physical: Uint8Array, at: number): OpenedRecord | null {
+    const index = this.openIndex;
     if (!index.find(physical, at) || !index.readable) return null;
     this.lastAccess = index.access;
     const segment = this.storeState.segment(index.segment);
@@ -234,7 +239,7 @@ export class SegmentStore implements Store {
   }
 
   expiryOf(physical: Uint8Array, at: number): number {
-    const { index } = this.storeState;
+    const index = this.openIndex;
     return index.find(physical, at) && index.readable ? index.expiry : -1;
   }
 
@@ -256,15 +261,15 @@ export class SegmentStore implements Store {
 
   scan(keyspace: number, cursor: bigint, count: number, visit: VisitRoot): bigint {
     if (this.storeState.index.keyspaceCounts.dropped.has(keyspace)) return 0n;
-    return scanRoots(this.storeState.index, keyspace, cursor, count, visit);
+    return scanRoots(this.openIndex, keyspace, cursor, count, visit);
   }
 
   scanRecords(cursor: bigint, count: number, visit: VisitRoot): bigint {
-    return scanRecords(this.storeState.index, cursor, count, visit);
+    return scanRecords(this.openIndex, cursor, count, visit);
   }
 
   random(keyspace: number, draw: number): Buffer | null {
-    return randomRoot(this.storeState.index, keyspace, draw);
+    return randomRoot(this.openIndex, keyspace, draw);
   }
 
   expired(nowMs: number, slotsMax: number, visit: VisitRoot, alive: VisitLifetime): boolean {
