@@ -7,6 +7,7 @@ import { TestCluster } from "../cluster/testing/nodes.ts";
 import { openTestNode, type TestNode, timedFlushes } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { pause, until } from "../platform/testing/wait.ts";
+import { shortStringBytesMax } from "../state/keyspace/pages/chunks.ts";
 import { defaultPolicy } from "../state/keyspace/resident/access.ts";
 import { Compactor } from "../storage/store/segments/compaction/compactor.ts";
 import { SegmentStore } from "../storage/store/segments/store.ts";
@@ -99,10 +100,27 @@ test.for([
   }
   expect(await run("rename", "a1", "new")).toMatch(full);
   expect(await run("setrange", "a1", "900000", "x")).toMatch(full);
+  expect(await run("move", "a3", "2")).toMatch(full);
+  const padding = batch("a", 100).flatMap((key) => [key, "1"]);
+  expect(await run("mset", ...padding, "a2", "v".repeat(shortStringBytesMax + 1))).toMatch(full);
   expect(await run("incr", "a1")).toBe(":2\r\n");
   expect(await run("lpop", "list")).toContain("first");
   expect(await run("flushall")).toBe(ok);
   await until(async () => (await run("set", "new", "1")) === ok);
+});
+
+test("index budget: small collections cannot overfill the index by getting pages", async () => {
+  const opened = await start();
+  const { run, node } = opened;
+  for (const key of ["slow", "sudden"]) await run("hset", key, "f", "1");
+  await run("eval", "for i=1,1850 do redis.call('set',i,1) end", "0");
+  await node.engine.checkpoint();
+  const { records } = usage(opened);
+  await run("hset", "sudden", ...batch("f", 0).flatMap((field) => [field, "v".repeat(200)]));
+  for (const field of batch("f", 0)) await run("hset", "slow", field, "v".repeat(200));
+  await node.engine.checkpoint();
+  expect(usage(opened).records).toBe(records);
+  expect(await run("hset", "sudden", "f", "2")).toBe(":0\r\n");
 });
 
 test.for(["allkeys-lru", "allkeys-random"])(

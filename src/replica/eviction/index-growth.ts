@@ -10,6 +10,7 @@ import type { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import { shortStringBytesMax } from "../../state/keyspace/pages/chunks.ts";
+import { pageLimits } from "../../state/keyspace/pages/collection.ts";
 import type { Store } from "../../storage/store/store.ts";
 
 interface GrowthDeps {
@@ -23,7 +24,13 @@ interface WrittenKey {
   readonly flags: string;
   readonly isNew: boolean;
   readonly hasPages: boolean;
+  /** The approximate size of its root record. */
+  readonly bytes: number;
 }
+
+const collectionGroups = new Set(["hash", "list", "set", "sorted-set", "geo", "stream"]);
+/** A larger collection may be about to outgrow its root record. */
+const smallCollectionBytes = pageLimits.leafBytesMax / 2;
 
 const physical = Buffer.alloc(physicalBytes);
 
@@ -37,8 +44,11 @@ function writtenKeys(deps: GrowthDeps, spec: CommandSpec, db: number, args: Args
       const name = [keyspace, args.buffer, args.start(at), args.end(at)] as const;
       keys.root(...name, physical, 0);
       const isElsewhere = spec.preload.moves === "other-database";
-      const exists = store.has(physical, 0) || databases.resident.peek(...name, 0) > 0;
-      return { flags, isNew: isElsewhere || !exists, hasPages: store.isCollection(physical, 0) };
+      const id = databases.resident.peek(...name, 0);
+      const isNew = isElsewhere || (id <= 0 && !store.has(physical, 0));
+      const bytes =
+        id > 0 ? databases.resident.entries.valueLength(id) : store.lengthOf(physical, 0);
+      return { flags, isNew, hasPages: store.isCollection(physical, 0), bytes };
     });
 }
 
@@ -56,13 +66,18 @@ export function addsKey(deps: GrowthDeps, spec: CommandSpec, db: number, args: A
 /** Like `addsKey`, but also true if the write may add pages, or keys that it does not name. */
 export function addsSlot(deps: GrowthDeps, spec: CommandSpec, db: number, args: Args): boolean {
   if (spec.frees) return false;
+  if (spec.preload.moves === "other-database") return true;
   if (spec.runsScripts || (spec.keys.first === 0 && !spec.flags.includes("movablekeys")))
     return true;
   const written = writtenKeys(deps, spec, db, args);
   if (!spec.flags.includes("denyoom"))
     return written.some(({ flags, isNew }) => isNew && /^OW|insert/.test(flags));
   const { changes, stringEnd } = spec.cost;
-  const isLarge = args.totalBytes > shortStringBytesMax * Math.max(1, written.length);
-  if (isLarge || changes === "copies" || stringEnd !== undefined) return true;
+  if (changes === "copies" || stringEnd !== undefined) return true;
+  const isCollection = collectionGroups.has(spec.group);
+  const inlineBytesMax = isCollection ? pageLimits.fieldBytesMax : shortStringBytesMax;
+  for (let n = 1; n < args.count; n++) if (args.length(n) > inlineBytesMax) return true;
+  if (isCollection && written.some(({ bytes }) => bytes + args.totalBytes > smallCollectionBytes))
+    return true;
   return written.some(({ isNew, hasPages }) => isNew || (hasPages && changes !== "replaces"));
 }
