@@ -111,7 +111,11 @@ export class Membership implements ClusterRole {
     replica.state.onChange(changed);
     this.leadership = new Leadership(replica, log, encryption);
     log.deferElections(
-      () => replica.executor.waiting || this.refusesWrites || replica.search.isRebuilding,
+      () =>
+        replica.executor.waiting ||
+        this.refusesWrites ||
+        replica.search.isRebuilding ||
+        replica.indexBudget.isTooSmall,
     );
     const serves = (): boolean => this.leads && this.leadership.serves && this.follows;
     this.contact = new LeaderContact({ log, peers, clock: replica.node.clock, serves });

@@ -316,7 +316,7 @@ export class GroupEngine implements Engine {
   ): Args {
     if (!spec.runsScripts && !spec.logsUser) return args;
     const { indexRecords } = this.deps.catalog;
-    const { isOutOfMemory } = this;
+    const isOutOfMemory = this.isOutOfMemory || this.deps.memory.index.isExhausted;
     const subscribers = this.loader.channels.forEntry(args);
     const { renames } = this.observers;
     const limits = { indexRecords, user, lacksReplicas, isOutOfMemory, subscribers, renames };

@@ -17,6 +17,7 @@ const keysMax = 1600;
 const small = { indexBytesMax: slotsMax * 64 };
 const ok = "+OK\r\n";
 const full = /^-OOM \[NODE_INDEX_FULL\]/;
+const addsKeys = "for i=1,20 do redis.call('set',redis.call('incr','a0'),1) end";
 const batchKeys = 40;
 
 async function start(disk = new MemoryDisk()): Promise<TestNode> {
@@ -88,7 +89,7 @@ test("index budget: a full index refuses only new keys, before they are logged",
 
 test.for([
   ["pages of a list", "rpush", "list", ...Array(20).fill("v".repeat(1500))],
-  ["a script's keys", "eval", "for i=1,20 do redis.call('set',redis.call('incr','a0'),1) end", "0"],
+  ["a script's keys", "eval", `#!lua flags=allow-oom\n${addsKeys}`, "0"],
 ])("index budget: %s cannot overfill the index", async ([_, name, ...args]) => {
   const opened = await start();
   const { run, node } = opened;
@@ -96,7 +97,7 @@ test.for([
   await fill(opened, "a", 1560);
   while (!full.test(await run(name, ...args))) {
     await node.engine.checkpoint();
-    expect(usage(opened).records).toBeLessThan(slotsMax);
+    expect(usage(opened).records).toBeLessThan(slotsMax + 20);
   }
   expect(await run("rename", "a1", "new")).toMatch(full);
   expect(await run("setrange", "a1", "900000", "x")).toMatch(full);
@@ -106,6 +107,15 @@ test.for([
   expect(await run("incr", "a1")).toBe(":2\r\n");
   expect(await run("lpop", "list")).toContain("first");
   expect(await run("flushall")).toBe(ok);
+  await until(async () => (await run("set", "new", "1")) === ok);
+});
+
+test("index budget: scripts that have filled the index can still empty it", async () => {
+  const opened = await start();
+  const { run, node } = opened;
+  await fill(opened, "a", 1560);
+  while (!(await run("eval", addsKeys, "0")).startsWith("-OOM")) await node.engine.checkpoint();
+  expect(await run("eval", "for i=1,400 do redis.call('del','a'..i) end", "0")).toBe("$-1\r\n");
   await until(async () => (await run("set", "new", "1")) === ok);
 });
 
@@ -212,6 +222,8 @@ test("index budget: a node that is far too small causes no eviction and no refus
   expect(follower.alarms.join()).toContain("NODE_INDEX_FULL");
   expect(await leader.run("set", "new", "1")).toBe(ok);
   expect(await leader.run("dbsize")).toBe(":2401\r\n");
+  const unfit = [...cluster.group.members].filter((log) => log.isUnfit());
+  expect(unfit.map(({ self }) => self.nodeId)).toEqual(["small"]);
 });
 
 test("index budget: the leader waits for a follower whose compaction is behind", async () => {

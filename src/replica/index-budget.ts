@@ -97,9 +97,19 @@ export class IndexBudget {
     return sinceMs !== null && this.parts.node.clock.monotonicMs() - sinceMs >= waitMsMax;
   }
 
+  /** True if some node has no free slots at all. */
+  get lacksSlots(): boolean {
+    return this.crowdedSinceMs !== null;
+  }
+
+  /** True if this node cannot hold the present data. As the leader, it would impose its limit. */
+  get isTooSmall(): boolean {
+    return this.records >= this.slotsMax;
+  }
+
   /** True while writers must wait, because deleted keys occupy the remaining slots. */
   get awaitsCompaction(): boolean {
-    return this.crowdedSinceMs !== null && !this.isExhausted;
+    return this.lacksSlots && !this.isExhausted;
   }
 
   get usage(): IndexUsage {

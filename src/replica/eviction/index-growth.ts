@@ -65,7 +65,7 @@ export function addsKey(deps: GrowthDeps, spec: CommandSpec, db: number, args: A
 
 /** Like `addsKey`, but also true if the write may add pages, or keys that it does not name. */
 export function addsSlot(deps: GrowthDeps, spec: CommandSpec, db: number, args: Args): boolean {
-  if (spec.frees) return false;
+  if (spec.frees || spec.changesIndexes || spec.preload.moves === "databases") return false;
   if (spec.preload.moves === "other-database") return true;
   if (spec.runsScripts || (spec.keys.first === 0 && !spec.flags.includes("movablekeys")))
     return true;

@@ -58,6 +58,7 @@ interface IndexRoom extends IndexUsage {
   readonly usage: IndexUsage;
   readonly isFull: boolean;
   readonly isExhausted: boolean;
+  readonly lacksSlots: boolean;
   readonly awaitsCompaction: boolean;
   update(): void;
   error(): StrongroomError;
@@ -166,7 +167,9 @@ export class MemoryLimit {
   /** The error reply if the index has no room for a write, otherwise null. */
   indexRefusal(spec: CommandSpec, db: number, args: Args): string | null {
     if (!this.refusesKeys) return null;
-    const grows = this.index.isExhausted ? addsSlot : addsKey;
+    const { isExhausted, lacksSlots } = this.index;
+    // Job queues delete with scripts. Those run as under `maxmemory` for as long as that is safe.
+    const grows = isExhausted && (lacksSlots || !spec.runsScripts) ? addsSlot : addsKey;
     return grows(this.deps, spec, db, args) ? `OOM ${this.index.error().explain()}` : null;
   }
 
