@@ -57,6 +57,12 @@ const waitShareMin = 3 / 16;
  * bits, and all unflushed data plus the largest pending entries must fit into one run.
  */
 const pinnedMax = 256 << 20;
+/**
+ * Writers wait for the current flush once this many different records have changed during it.
+ * Otherwise each run of a bulk load is larger than the last, until they wait seconds for one.
+ * The limit doubles while the run is being indexed, so that they rarely wait for that as well.
+ */
+const backlogRecordsMax = 1 << 17;
 /** Factors by which a flush may be delayed, in terms of changed bytes and of time. */
 const deferredBytesFactor = 24;
 const deferredTimeFactor = 2;
@@ -111,8 +117,8 @@ export interface FlusherDeps {
   readonly untilLogged: () => Promise<void> | null;
   readonly flushed: (appliedIndex: number) => void;
   /**
-   * Called when a flush has finished, so that the next one can start and waiting writers can
-   * continue.
+   * Called when a flush has finished, so that the next one can start, and whenever waiting writers
+   * may be able to continue.
    */
   readonly idle: () => void;
   readonly failed: (error: Error) => void;
@@ -135,6 +141,7 @@ export class Flusher implements FrozenEntryObserver {
   private encoder: Encoder | null = null;
   private under: Promise<void> | null = null;
   private stopped = false;
+  private backlogMax = 0;
   private oldestDirtyMs = 0;
   /** True if changes overwrote each other before the current run was frozen. */
   private repeated = false;
@@ -218,8 +225,9 @@ export class Flusher implements FrozenEntryObserver {
   get full(): boolean {
     if (this.backpressure) return true;
     const bytes = this.deps.cacheBytes();
-    if (!this.repeating) return this.pinnedBytes > bytes * unflushedShareMax;
-    const { dirtyBytes } = this.deps.databases.resident;
+    const { dirty, dirtyBytes } = this.deps.databases.resident;
+    const isBehind = this.under !== null && dirty.length > this.backlogMax;
+    if (!this.repeating) return isBehind || this.pinnedBytes > bytes * unflushedShareMax;
     const room = Math.max(bytes * waitShareMin, this.room);
     return this.pinnedBytes > bytes * repeatedShareMax || dirtyBytes > room;
   }
@@ -263,6 +271,7 @@ export class Flusher implements FrozenEntryObserver {
   private start(): Promise<void> {
     assert(this.under === null, "a flush is already in progress");
     this.oldestDirtyMs = 0;
+    this.backlogMax = backlogRecordsMax;
     const under = this.perform().finally(() => {
       this.under = null;
       this.encoder = null;
@@ -307,7 +316,7 @@ export class Flusher implements FrozenEntryObserver {
       this.deps.controlsAfter(run);
       const logged = this.deps.untilLogged();
       if (logged !== null) await logged;
-      await store.flush(run, commit);
+      await store.flush(run, commit, () => this.written());
     } catch (error) {
       store.discard(run);
       for (const id of frozen) resident.markFlushFailed(id);
@@ -326,6 +335,11 @@ export class Flusher implements FrozenEntryObserver {
     this.flushes++;
     this.ended();
     this.deps.flushed(commit.appliedIndex);
+  }
+
+  private written(): void {
+    this.backlogMax *= 2;
+    if (this.deps.databases.resident.dirty.length > backlogRecordsMax) this.deps.idle();
   }
 
   /**

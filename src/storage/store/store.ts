@@ -247,11 +247,12 @@ export interface Store {
   discard(run: RunBuilder): void;
   /**
    * Makes a run durable and indexes it. Calls are processed in order.
+   * @param written - Called between the two.
    * @throws STORE_DISK_FULL: nothing was lost, and the run may be flushed again.
    * @throws STORE_WRITE_FAILED: it is unknown which data is durable. All later calls fail until a
    *   restart.
    */
-  flush(run: RunBuilder, commit: CommitMeta): Promise<void>;
+  flush(run: RunBuilder, commit: CommitMeta, written?: () => void): Promise<void>;
   /** Returns the rows of all tables as of `durable`, without deleted ones. */
   controls(): Iterable<ControlRecord>;
   stats(): StoreStats;

@@ -365,7 +365,7 @@ export class SegmentStore implements Store {
     });
   }
 
-  flush(run: RunBuilder, commit: CommitMeta): Promise<void> {
+  flush(run: RunBuilder, commit: CommitMeta, written?: () => void): Promise<void> {
     assert(
       run instanceof SegmentRun && !run.busy,
       "the run belongs to another store or is in flight",
@@ -374,15 +374,20 @@ export class SegmentStore implements Store {
     run.busy = true;
     const stream = this.streams.get(run);
     const turn = stream?.turn ?? this.queue;
-    const result = turn.then(() => this.flushNow(run, commit, stream ?? null));
+    const result = turn.then(() => this.flushNow(run, commit, stream ?? null, written));
     if (stream === undefined) this.queue = result.catch(() => {});
     return result;
   }
 
-  private async flushNow(run: SegmentRun, commit: CommitMeta, stream: StreamedRun | null) {
+  private async flushNow(
+    run: SegmentRun,
+    commit: CommitMeta,
+    stream: StreamedRun | null,
+    written?: () => void,
+  ) {
     try {
       if (this.recovered !== null) await this.repair();
-      await this.flusher.flush(run, commit, stream);
+      await this.flusher.flush(run, commit, stream, written);
     } finally {
       run.busy = false;
       this.endStream(run);

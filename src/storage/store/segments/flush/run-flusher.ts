@@ -96,7 +96,12 @@ export class RunFlusher {
   }
 
   /** Resolves when the run is durable and indexed. Calls must not overlap. */
-  async flush(run: SegmentRun, meta: CommitMeta, stream: StreamedRun | null): Promise<void> {
+  async flush(
+    run: SegmentRun,
+    meta: CommitMeta,
+    stream: StreamedRun | null,
+    written?: () => void,
+  ): Promise<void> {
     if (this.failure !== null) throw this.failure;
     await stream?.stop();
     const place = await (stream?.place ?? this.placeFor(run.bytes));
@@ -125,6 +130,7 @@ export class RunFlusher {
     segment.length = outcome.length;
     segment.lastMac = Buffer.from(outcome.mac);
     this.storeState.nextSequence += run.records;
+    written?.();
     await indexRun(this.storeState, segment, run.buffer, outcome.places, this.input.scheduler);
     detachBuffer(outcome.places);
     this.durable = commit;
