@@ -127,7 +127,9 @@ static int32_t *insert(struct run *run, size_t length) {
   size_t home;
   int32_t *used = &cache->tables[TABLE_USED].words[command->hash % SHARDS];
   size_t shard_words = shard_of(cache, command->hash, &home)->length;
-  require(run->is_logged && ((size_t)(uint32_t)*used + 1) * WORDS_PER_USED_SLOT <= shard_words);
+  /* The same limit as in EntryTable.place. */
+  size_t words_max = shard_words - (shard_words >> 11) * (command->hash % SHARDS);
+  require(run->is_logged && ((size_t)(uint32_t)*used + 1) * WORDS_PER_USED_SLOT <= words_max);
   size_t distance = 0;
   while (shard_slot(run, command->hash, distance)[1] != 0) distance++;
   uint32_t id = next_id(cache);

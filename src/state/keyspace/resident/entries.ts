@@ -417,7 +417,9 @@ export class EntryTable {
     let shard = this.shards[number];
     const used = this.shardUsed[number] + 1;
     this.shardUsed[number] = used;
-    if (used * 3 > shard.length) shard = this.resizeShard(number, shard.length * 2);
+    // The limits differ by up to 3 %, because the shards would otherwise all grow at once.
+    const wordsMax = shard.length - (shard.length >>> 11) * number;
+    if (used * 3 > wordsMax) shard = this.resizeShard(number, shard.length * 2);
     putSlot(shard, hash, id);
   }
 
