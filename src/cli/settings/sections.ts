@@ -13,7 +13,7 @@ const sections: readonly (readonly [heading: string, names: RegExp])[] = [
   ["Connections and TLS:", /^(tls-.*|unixsocket.*|maxclients|timeout|tcp-keepalive)$/],
   [
     "Data and limits:",
-    /^(databases|maxmemory.*|notify-.*|value-bytes-max|work-budget|busy-reply-threshold)$/,
+    /^(databases|maxmemory.*|notify-.*|(index|value)-bytes-max|work-budget|busy-reply-threshold)$/,
   ],
   ["Search:", /^search-/],
   ["Storage:", /^(appendfsync|cache-warmup|flush-.*|segment-bytes|log-file-bytes)$/],

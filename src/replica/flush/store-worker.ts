@@ -47,7 +47,7 @@ function movable(outcome: JobOutcome): ArrayBuffer[] {
 parentPort?.on("message", (job: Job) => {
   const outcome = writer.execute(job);
   // This thread rarely collects garbage, so its copies of the lists would pile up.
-  if (job.type === "copy")
+  if (outcome.ok && job.type === "copy")
     for (const list of [job.list.headers, job.list.table]) detachBuffer(list);
   parentPort?.postMessage(outcome, movable(outcome));
 });
