@@ -1,4 +1,5 @@
 // Goal: a queue returns the same elements as an array, with constant cost for any length.
+import assert from "node:assert/strict";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { Queue } from "./queue.ts";
@@ -15,10 +16,12 @@ test("queue: behaves like an array", () => {
         if (name === "push") {
           queue.push(n);
           array.push(n);
-        } else if (name === "shift") expect(queue.shift()).toBe(array.shift());
-        else expect(queue.pop()).toBe(array.pop());
-        expect([queue.length, queue.first]).toEqual([array.length, array[0]]);
+        } else if (name === "shift") assert.equal(queue.shift(), array.shift());
+        else assert.equal(queue.pop(), array.pop());
+        assert.equal(queue.length, array.length);
+        assert.equal(queue.first, array[0]);
       }
+      expect(array.map(() => queue.shift())).toEqual(array);
     }),
     { numRuns: 20 },
   );
@@ -27,6 +30,6 @@ test("queue: behaves like an array", () => {
 test("queue: removed elements can be garbage-collected", { tags: "slow" }, () => {
   const queue = new Queue<number>();
   for (let n = 0; n < 100_000; n++) queue.push(n);
-  for (let n = 0; n < 100_000; n++) expect(queue.shift()).toBe(n);
+  for (let n = 0; n < 100_000; n++) assert.equal(queue.shift(), n);
   expect((queue as unknown as { items: unknown[] }).items.length).toBe(0);
 });
