@@ -124,6 +124,8 @@ export class Ballast {
       refusal ??= replies.find((one) => one instanceof ServerError && !/^MOVED /.test(one.message));
       if (refusal === undefined) this.leaders.set(group, node);
     }
+    // A former leader also replies with MOVED.
+    if (left.length > 0) this.leaders.clear();
     assert(left.length === 0, String(refusal ?? `no group serves block ${left[0]}`));
   }
 }
