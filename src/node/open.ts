@@ -19,7 +19,7 @@ import type { Position } from "../control/positions.ts";
 import { checkLogLength, confirmReplayed } from "../control/reconcile.ts";
 import { waitForKek } from "../crypto/kek/kek-retry.ts";
 import { type KekSet, openKeks } from "../crypto/kek/kek-set.ts";
-import { checkDeadline } from "../key-management/erasure/schedule.ts";
+import { deadlineError } from "../key-management/erasure/schedule.ts";
 import { checkLockable } from "../key-management/kek-lock.ts";
 import { register } from "../key-management/register.ts";
 import { skipAtStart } from "../key-management/skip.ts";
@@ -131,10 +131,10 @@ class Opening {
     closers.push(() => system.destination?.close());
   }
 
-  private checkDeadline(storeBytes: number): void {
+  private deadlineError(storeBytes: number): StrongroomError | null {
     const { options, destination } = this.system;
     const keepMs = destination === null ? 0 : (options.backupKeepMs ?? keepMsDefault);
-    checkDeadline(options, keepMs, storeBytes);
+    return deadlineError(options, keepMs, storeBytes);
   }
 
   /** Opens the KEKs, and locks the data directory. */
@@ -145,7 +145,8 @@ class Opening {
     const { system, closers } = this;
     const { options, disk, random, primitives, scheduler, alarm, stopping } = system;
     checkLockable(options);
-    this.checkDeadline(0);
+    const impossible = this.deadlineError(0);
+    if (impossible !== null) throw impossible;
     // A new database has nothing to unlock, so an unusable KEK indicates a configuration error.
     const awaitsRevoked =
       options.lockWithoutKekMs !== undefined && holdsData(disk, options.dataDir);
@@ -274,8 +275,9 @@ class Opening {
         keyringGroup(options.dataDir),
       );
       closers.push(() => group.close());
-      // A member that reopens its group must not fail because its store has grown.
-      if (!this.served) this.checkDeadline(group.replica.store.stats().bytes);
+      // A store that has outgrown the deadline must not keep the node down.
+      const outgrown = this.deadlineError(group.replica.store.stats().bytes);
+      if (outgrown !== null) system.alarm("erasure-late", outgrown, outgrown.explain());
       return { material, group };
     };
     try {

@@ -36,11 +36,7 @@ test("refused: settings under which the node would not lock, erase or skip as as
     expect(disk.status("/data")).toBeNull();
   }
   await expect(openSingle({ skipEntry: 99 })).rejects.toThrow("KEY_SKIP_REFUSED");
-  const node = await openSingle();
-  await storeValue(node);
-  await expect(
-    openSingle({ eraseWithinMs: 2000 }, {}, node.disk.fork({ kind: "kept" })),
-  ).rejects.toThrow("ERASE_DEADLINE_SHORT");
+  await expect(openSingle({ eraseWithinMs: 1999 })).rejects.toThrow("ERASE_DEADLINE_SHORT");
 });
 
 test("refused: the keyring file of another node, or of a newer version", async () => {

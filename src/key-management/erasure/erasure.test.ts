@@ -201,15 +201,17 @@ test("schedule: a cycle begins every half deadline, also if a follower asks", as
   await closeAll([leader, follower]);
 });
 
-test("schedule: a start refuses a deadline that it cannot keep", async () => {
+test("schedule: a start reports a deadline that it cannot keep", async () => {
   const disk = new MemoryDisk();
   const node = await openTestNode(disk);
   for (let n = 0; n < 5; n++) await node.run("set", `k${n}`, Buffer.alloc(1 << 20));
   await node.node.close();
-  await expect(openTestNode(disk, { eraseWithinMs: 3000 })).rejects.toThrow(
-    /DEADLINE_SHORT.*at least 4s/,
-  );
-  await (await openTestNode(disk, { eraseWithinMs: 4000 })).node.close();
+  const outgrown = await openTestNode(disk, { eraseWithinMs: 3000 });
+  await outgrown.node.close();
+  expect(outgrown.alarms.join()).toMatch(/DEADLINE_SHORT.*at least 4s/);
+  const sufficient = await openTestNode(disk, { eraseWithinMs: 4000 });
+  await sufficient.node.close();
+  expect(sufficient.alarms).toEqual([]);
   const clear = { encryption: "off", keks: [] } as const;
   await expect(
     openTestNode(new MemoryDisk(), { ...clear, eraseWithinMs: minuteMs }),

@@ -23,19 +23,23 @@ export function periodMs({ node, backup }: ErasureReplica): number {
 
 /**
  * @param keepMs - The backup's retention period, or 0 without a backup.
- * @throws CONFIG_INVALID, ERASE_DEADLINE_SHORT if the node cannot meet its deadline.
+ * @returns CONFIG_INVALID or ERASE_DEADLINE_SHORT if the node cannot meet its deadline.
  */
-export function checkDeadline(options: NodeOptions, keepMs: number, storeBytes: number): void {
+export function deadlineError(
+  options: NodeOptions,
+  keepMs: number,
+  storeBytes: number,
+): StrongroomError | null {
   const { eraseWithinMs, encryption } = options;
-  if (eraseWithinMs === undefined) return;
+  if (eraseWithinMs === undefined) return null;
   if (encryption === "off")
-    throw new StrongroomError("CONFIG_INVALID", "erase-within requires an encrypted database");
+    return new StrongroomError("CONFIG_INVALID", "erase-within requires an encrypted database");
   const cycleMs = stepsMs + (copiesMax * storeBytes * 1000) / rewriteBytesPerSecond;
-  if (eraseWithinMs >= keepMs + 2 * cycleMs) return;
+  if (eraseWithinMs >= keepMs + 2 * cycleMs) return null;
   const least = formatDuration(Math.ceil((2 * cycleMs) / 1000) * 1000);
   const kept = keepMs === 0 ? "" : ` more than --backup-keep, which is ${formatDuration(keepMs)}`;
   const detail = `a store of ${Math.ceil(storeBytes / 2 ** 20)} MiB needs at least ${least}${kept}`;
-  throw new StrongroomError("ERASE_DEADLINE_SHORT", detail);
+  return new StrongroomError("ERASE_DEADLINE_SHORT", detail);
 }
 
 /** @throws ERASE_REFUSED, because destroying keys cannot erase data that was never encrypted. */
