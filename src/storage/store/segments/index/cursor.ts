@@ -13,6 +13,7 @@ import {
   slotPlaced,
   slotTombstone,
   slotUsed,
+  slotWords,
   wordAccess,
   wordExpiry,
   wordFlags,
@@ -79,11 +80,10 @@ function scan(
   for (let shard = from0 >>> (32 - shardBits); shard < shardCount; shard++) {
     if (index.shards.used[shard] === 0) continue;
     const words = index.shards.words[shard];
-    const stride = index.shards.stride;
     const first = from0 >>> (32 - shardBits) === shard;
     let at = first ? index.shards.seek(shard, from0, from1, 0, 0) : 0;
     let last0 = -1;
-    for (; at < words.length; at += stride) {
+    for (; at < words.length; at += slotWords) {
       const flags = words[at + wordFlags];
       if ((flags & slotUsed) === 0) {
         budget -= emptySlotShare;
@@ -117,11 +117,10 @@ export function randomRoot(index: RecordIndex, keyspace: number, draw: number): 
   let skips = Math.floor(draw * 2 ** 32) % Math.min(live, randomRootChoices);
   const start = Math.floor(draw * shardCount);
   const within = draw * shardCount - start;
-  const stride = index.shards.stride;
   for (let step = 0; step <= shardCount; step++) {
     const words = index.shards.words[(start + step) % shardCount];
-    let at = step === 0 ? Math.floor((within * words.length) / stride) * stride : 0;
-    for (; at < words.length; at += stride)
+    let at = step === 0 ? Math.floor((within * words.length) / slotWords) * slotWords : 0;
+    for (; at < words.length; at += slotWords)
       if (
         words[at + wordKeyspace] === keyspace &&
         isLiveRoot(words[at + wordFlags]) &&
@@ -200,12 +199,11 @@ export class IndexCursor {
     onlyExpiring = false,
   ): boolean {
     const shards = this.index.shards;
-    const { stride } = shards;
     for (let left = budget; left > 0; ) {
       const words = shards.words[this.shard];
       for (let at = this.start(); at < words.length; left--) {
         if (onlyExpiring && left > 0 && words[at + wordExpiry] === 0) {
-          at += stride;
+          at += slotWords;
           continue;
         }
         const used = (words[at + wordFlags] & slotUsed) !== 0;
@@ -213,7 +211,7 @@ export class IndexCursor {
           this.next = words.slice(at, at + 4);
           return false;
         }
-        if (!used || !each(words, at, this.shard)) at += stride;
+        if (!used || !each(words, at, this.shard)) at += slotWords;
       }
       assert(words === shards.words[this.shard], "the index grew during a walk");
       this.next = null;

@@ -67,7 +67,6 @@ const none = new Uint32Array(0);
 let generations = 0;
 
 export class Shards {
-  readonly stride = slotWords;
   /** Changes whenever a shard is reallocated. Unique among all indexes of this thread. */
   generation = ++generations;
   readonly words: Uint32Array[] = [];
@@ -94,10 +93,9 @@ export class Shards {
    */
   seek(shard: number, w0: number, w1: number, w2: number, w3: number): number {
     const words = this.words[shard];
-    const stride = this.stride;
     const end = words.length;
-    let at = this.home(shard, w0, w1) * stride;
-    for (; at < end; at += stride) {
+    let at = this.home(shard, w0, w1) * slotWords;
+    for (; at < end; at += slotWords) {
       if ((words[at + wordFlags] & slotUsed) === 0) return at;
       const first = words[at];
       if (first < w0) continue;
@@ -130,14 +128,15 @@ export class Shards {
       free = this.nextFree(this.words[shard], at);
     }
     const words = this.words[shard];
-    const { stride } = this;
-    if (free - at > shiftWordsMax) words.copyWithin(at + stride, at, free);
-    else for (let to = free + stride - 1; to >= at + stride; to--) words[to] = words[to - stride]!;
+    if (free - at > shiftWordsMax) words.copyWithin(at + slotWords, at, free);
+    else
+      for (let to = free + slotWords - 1; to >= at + slotWords; to--)
+        words[to] = words[to - slotWords]!;
     words[at] = w0;
     words[at + 1] = w1;
     words[at + 2] = w2;
     words[at + 3] = w3;
-    for (let word = 4; word < stride; word++) words[at + word] = 0;
+    for (let word = 4; word < slotWords; word++) words[at + word] = 0;
     words[at + wordFlags] = slotUsed;
     this.used[shard] = used + 1;
     this.total++;
@@ -153,8 +152,7 @@ export class Shards {
   }
 
   private nextFree(words: Uint32Array, from: number): number {
-    const stride = this.stride;
-    for (let at = from; at < words.length; at += stride)
+    for (let at = from; at < words.length; at += slotWords)
       if ((words[at + wordFlags] & slotUsed) === 0) return at;
     return -1;
   }
@@ -162,14 +160,13 @@ export class Shards {
   /** Removes the slot at word offset `at` and moves later ones towards their homes. */
   remove(shard: number, at: number): void {
     const words = this.words[shard];
-    const stride = this.stride;
-    let end = at + stride;
-    for (; end < words.length; end += stride) {
+    let end = at + slotWords;
+    for (; end < words.length; end += slotWords) {
       if ((words[end + wordFlags] & slotUsed) === 0) break;
-      if (this.home(shard, words[end], words[end + 1]) * stride === end) break;
+      if (this.home(shard, words[end], words[end + 1]) * slotWords === end) break;
     }
-    words.copyWithin(at, at + stride, end);
-    words.fill(0, end - stride, end);
+    words.copyWithin(at, at + slotWords, end);
+    words.fill(0, end - slotWords, end);
     this.used[shard] = this.used[shard] - 1;
     this.total--;
   }
@@ -237,7 +234,7 @@ export class Shards {
     for (let shard = 0; shard < shardCount; shard++) {
       const words = this.words[shard];
       let count = 0;
-      for (let at = 0; at < words.length; at += this.stride) {
+      for (let at = 0; at < words.length; at += slotWords) {
         if ((words[at + wordFlags] & slotUsed) === 0) continue;
         count++;
         const key = Array.from(words.subarray(at, at + 4)) as [number, number, number, number];
