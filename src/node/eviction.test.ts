@@ -102,6 +102,23 @@ test("size: with many unflushed keys, a sample of them gives a close estimate", 
   expect(bytes / engine.dataSize().bytes).toBeCloseTo(1, 1);
 });
 
+test("size: enforcing the limit looks up a bounded number of unflushed keys", {
+  tags: "slow",
+}, async () => {
+  const options = { cacheBytes: 256 << 20, flushIntervalMs: 3_600_000 };
+  const { run, each, limitTo } = await start("noeviction", new MemoryDisk(), options);
+  limitTo(0);
+  await each(48, (part) =>
+    run("mset", ...Array.from({ length: 1000 }, (_, n) => [`k${part}:${n}`, "v"]).flat()),
+  );
+  const lookUps = vi.spyOn(SegmentStore.prototype, "lengthOf");
+  onTestFinished(() => lookUps.mockRestore());
+  limitTo(limit);
+  expect(await run("set", "more", "1")).toBe(oom);
+  expect(lookUps.mock.calls.length).toBeGreaterThan(30_000);
+  expect(lookUps.mock.calls.length).toBeLessThan(34_000);
+});
+
 test.for(["allkeys-lru", "allkeys-lfu"])(
   "eviction: %s keeps the keys in use",
   { tags: "slow" },

@@ -15,8 +15,11 @@ import type { Store } from "../../storage/store/store.ts";
 /** Per-record overhead in bytes, excluding the name and the value. */
 const recordBytes = sealedPutOverhead + rootHeaderBytes + indexedRecordBytes;
 
-/** Approximate number of unflushed entries that an estimate looks up in the store. */
-const samplesMax = 4096;
+/**
+ * Looking up an entry's old record requires a keyed hash, which is slow. If there are more unflushed
+ * entries than this, a sample shows how many stored bytes they replace.
+ */
+const samplesMax = { estimate: 4096, measure: 32_768 } as const;
 const goldenStep = (Math.sqrt(5) - 1) / 2;
 
 export interface DataSizeDeps {
@@ -62,23 +65,23 @@ export class DataSize {
     this.baseBytes -= bytes;
   }
 
-  /**
-   * Used by INFO. Looking up an entry's old record requires a keyed hash, which is slow, so with
-   * many unflushed entries a sample is used to estimate how many stored bytes they replace.
-   */
-  estimate(): number {
+  private get unflushedCount(): number {
     const { databases, flusher } = this.deps;
-    const count = databases.resident.dirty.length + flusher.flushing.length;
-    if (count <= samplesMax) return this.measure();
-    const { bytes } = this.sum(samplesMax / count);
+    return databases.resident.dirty.length + flusher.flushing.length;
+  }
+
+  /** Used by INFO. It takes a smaller sample than `measure`. */
+  estimate(): number {
+    if (this.unflushedCount <= samplesMax.estimate) return this.measure();
+    const { bytes } = this.sum(samplesMax.estimate);
     this.peakBytes = Math.max(this.peakBytes, bytes);
     return bytes;
   }
 
-  /** Costs a keyed hash and a lookup for each unflushed entry. */
+  /** Costs a keyed hash and a lookup for each sampled entry. */
   measure(): number {
     const { dropped, dirtiedBytes } = this.deps.databases.resident;
-    const { bytes, unflushed } = this.sum(1);
+    const { bytes, unflushed } = this.sum(samplesMax.measure);
     this.unflushed = unflushed;
     this.measuredBytes = bytes;
     this.isEstimate = dropped.bytes > 0;
@@ -87,13 +90,12 @@ export class DataSize {
     return bytes;
   }
 
-  /**
-   * @param share - The fraction of the unflushed entries that are looked up in the store, up to 1.
-   */
-  private sum(share: number): { bytes: number; unflushed: DataSize["unflushed"] } {
+  /** @param samples - About this many unflushed entries are looked up in the store. */
+  private sum(samples: number): { bytes: number; unflushed: DataSize["unflushed"] } {
     const { databases, store, flusher } = this.deps;
     const { entries, dirty, dropped } = databases.resident;
     const unflushed = { all: 0, volatile: 0, bytes: 0 };
+    const share = Math.min(1, samples / this.unflushedCount);
     let stored = 0;
     let replaced = 0;
     let place = 0;

@@ -280,16 +280,16 @@ export class RunFlusher {
 
   /** Forbids new unencrypted segments. This is durable when the promise resolves. Idempotent. */
   cutover(): Promise<void> {
-    return this.closeAll(() => {});
+    return this.closeAll(async () => {});
   }
 
-  /** Closes the open segment, then calls `use` before any file of the store changes again. */
-  closeAll(use: () => void): Promise<void> {
+  /** Closes the open segment, then runs `use` before any file of the store changes again. */
+  closeAll(use: () => Promise<void>): Promise<void> {
     return this.manifestWriter.exclusive(async () => {
       if (this.failure !== null) throw this.failure;
       await this.closeOpen();
       await this.writeManifest();
-      use();
+      await use();
     });
   }
 

@@ -15,6 +15,7 @@ import {
   segmentKind,
   segmentPath,
 } from "../format/file-names.ts";
+import type { SegmentStoreOptions } from "../options.ts";
 import type { StoreState } from "../state/store-state.ts";
 
 export interface StoreFile {
@@ -32,6 +33,8 @@ const keyIdAt = { segment: 23, hint: 9, manifest: 10 } as const;
 
 /** Headers read per event loop tick. */
 const readAtOnce = 8;
+/** Segments linked per event loop tick. */
+const linkedAtOnce = 64;
 
 export async function listStoreFiles(
   disk: Disk,
@@ -69,16 +72,18 @@ function keyOf(disk: Disk, path: string, kind: FileName["kind"]): number | null 
 
 /**
  * Hard-links the manifest, the segments that it lists, and their hints. All segments must be
- * closed.
+ * closed, and the manifest must not change until this has finished.
  */
-export function linkStoreFiles(
-  { disk, directory }: { readonly disk: Disk; readonly directory: string },
+export async function linkStoreFiles(
+  { disk, directory, scheduler }: Pick<SegmentStoreOptions, "disk" | "directory" | "scheduler">,
   { segments }: Pick<StoreState, "segments">,
   to: string,
-): void {
+): Promise<void> {
   disk.link(manifestPath(directory), manifestPath(to));
-  for (const [number, { leaving }] of segments) {
-    if (leaving) continue;
+  const listed = [...segments.values()].filter(({ leaving }) => !leaving);
+  for (const [at, { header }] of listed.entries()) {
+    if (at % linkedAtOnce === linkedAtOnce - 1) await scheduler.yieldNow();
+    const { number } = header;
     disk.link(segmentPath(directory, number), segmentPath(to, number));
     // A segment is readable without its hint, which may not be written yet.
     if (disk.status(hintPath(directory, number)) !== null)
