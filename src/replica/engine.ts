@@ -167,6 +167,7 @@ export class GroupEngine implements Engine {
       deps.clock,
     );
     this.loader.limits = deps.settings;
+    deps.memory.growsValue = (...write) => this.loader.growsValue(...write, this.reads.readTime);
     const { fastPath } = deps.machine;
     this.fastPath = fastPath && new FastRequests(fastPath, deps, this.loader, this.reads);
   }

@@ -133,6 +133,72 @@ test("index budget: small collections cannot overfill the index by getting pages
   expect(await run("hset", "sudden", "f", "2")).toBe(":0\r\n");
 });
 
+/** Creates large values of each type, and then as many keys as bring the index to `records`. */
+async function withLargeValues(records: number): Promise<TestNode> {
+  const opened = await start();
+  const { run, node } = opened;
+  const members = batch("m".repeat(200), 0);
+  await run("hset", "hash", "long", "v".repeat(3000), ...members.flatMap((one) => [one, "9"]));
+  await run("zadd", "zset", ...members.flatMap((one) => ["1", one]));
+  await run("sadd", "set", ...members);
+  await run("rpush", "list", ...members);
+  await run("set", "string", "v".repeat(100_000));
+  for (const one of members) await run("xadd", "stream", "*", "f", one);
+  await run("xgroup", "create", "stream", "group", "0");
+  await node.engine.checkpoint();
+  await run(
+    "eval",
+    "for i=1,ARGV[1] do redis.call('set',i,1) end",
+    "0",
+    `${records - usage(opened).records}`,
+  );
+  await node.engine.checkpoint();
+  return opened;
+}
+
+const member = `${"m".repeat(200)}7`;
+const overwrites = [
+  ["hset", "hash", member, "other"],
+  ["hset", "hash", "long", "w".repeat(3000)],
+  ["zincrby", "zset", "1", member],
+  ["sadd", "set", member],
+  ["lset", "list", "7", "other"],
+  ["setbit", "string", "7", "1"],
+  ["set", "string", "w".repeat(100_000)],
+];
+const drains = [
+  ["xreadgroup", "group", "group", "consumer", "count", "1", "streams", "stream", ">"],
+  ["hexpire", "hash", "100", "fields", "1", member],
+];
+
+test("index budget: large values can be overwritten when they may no longer grow", async () => {
+  const { run, exec } = await withLargeValues(1850);
+  for (const [name, ...args] of [...overwrites, ...drains])
+    expect(await run(name, ...args), name).not.toMatch(/^-/);
+  expect(await exec(...overwrites)).toMatch(/^\*7/);
+  for (const [name, ...args] of [
+    ["hset", "hash", member, "1", "new", "1"],
+    ["hset", "hash", "long", "w".repeat(9000)],
+    ["zadd", "zset", "1", "new"],
+    ["sadd", "set", "new"],
+    ["lpush", "list", "new"],
+    ["lset", "list", "7", "w".repeat(9000)],
+    ["xadd", "stream", "*", "f", "new"],
+    ["append", "string", "new"],
+    ["set", "string", "w".repeat(200_000)],
+  ])
+    expect(await run(name, ...args), name).toMatch(full);
+});
+
+test("index budget: without a free slot, large values can only shrink", async () => {
+  const { run } = await withLargeValues(slotsMax);
+  for (const [name, ...args] of [...overwrites, ...drains])
+    expect(await run(name, ...args), name).toMatch(full);
+  expect(await run("hpersist", "hash", "fields", "1", member)).toBe("*1\r\n:-1\r\n");
+  expect(await run("expire", "hash", "100")).toBe(":1\r\n");
+  expect(await run("hdel", "hash", member)).toBe(":1\r\n");
+});
+
 test.for(["allkeys-lru", "allkeys-random"])(
   "index budget: %s evicts far below maxmemory, and no more than necessary",
   { tags: "slow" },

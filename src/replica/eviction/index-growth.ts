@@ -63,21 +63,34 @@ export function addsKey(deps: GrowthDeps, spec: CommandSpec, db: number, args: A
   return added > 0 && (!spec.runsScripts || added === written.length);
 }
 
-/** Like `addsKey`, but also true if the write may add pages, or keys that it does not name. */
-export function addsSlot(deps: GrowthDeps, spec: CommandSpec, db: number, args: Args): boolean {
+/**
+ * Like `addsKey`, but also for pages, and for keys that the write does not name.
+ * @returns "if-value-grows" for a write to existing values that have pages or may get some.
+ */
+export function addsSlot(
+  deps: GrowthDeps,
+  spec: CommandSpec,
+  db: number,
+  args: Args,
+): boolean | "if-value-grows" {
   if (spec.frees || spec.changesIndexes || spec.preload.moves === "databases") return false;
   if (spec.preload.moves === "other-database") return true;
   if (spec.runsScripts || (spec.keys.first === 0 && !spec.flags.includes("movablekeys")))
     return true;
   const written = writtenKeys(deps, spec, db, args);
-  if (!spec.flags.includes("denyoom"))
-    return written.some(({ flags, isNew }) => isNew && /^OW|insert/.test(flags));
-  const { changes, stringEnd } = spec.cost;
-  if (changes === "copies" || stringEnd !== undefined) return true;
   const isCollection = collectionGroups.has(spec.group);
+  const { changes, stringEnd } = spec.cost;
+  if (!spec.flags.includes("denyoom")) {
+    if (written.some(({ flags, isNew }) => isNew && /^OW|insert/.test(flags))) return true;
+    return isCollection && "if-value-grows";
+  }
+  if (changes === "copies" || written.some(({ isNew }) => isNew)) return true;
   const inlineBytesMax = isCollection ? pageLimits.fieldBytesMax : shortStringBytesMax;
-  for (let n = 1; n < args.count; n++) if (args.length(n) > inlineBytesMax) return true;
-  if (isCollection && written.some(({ bytes }) => bytes + args.totalBytes > smallCollectionBytes))
-    return true;
-  return written.some(({ isNew, hasPages }) => isNew || (hasPages && changes !== "replaces"));
+  let isLarge = stringEnd !== undefined;
+  for (let n = 1; n < args.count; n++) isLarge ||= args.length(n) > inlineBytesMax;
+  const mayGetPages = ({ hasPages, bytes }: WrittenKey): boolean =>
+    hasPages
+      ? changes !== "replaces"
+      : isCollection && bytes + args.totalBytes > smallCollectionBytes;
+  return isLarge || written.some(mayGetPages) ? "if-value-grows" : false;
 }

@@ -81,6 +81,8 @@ interface MemoryLimitDeps extends DataSizeDeps, VictimsDeps {
 export class MemoryLimit {
   readonly size: DataSize;
   readonly index: IndexRoom;
+  /** Set by the engine. See `WritePreloader.growsValue`. */
+  growsValue: (spec: CommandSpec, db: number, args: Args) => boolean = () => true;
   private readonly evicted = new EvictedRecords();
   private readonly deps: MemoryLimitDeps;
   private readonly victims: Victims;
@@ -166,11 +168,21 @@ export class MemoryLimit {
 
   /** The error reply if the index has no room for a write, otherwise null. */
   indexRefusal(spec: CommandSpec, db: number, args: Args): string | null {
-    if (!this.refusesKeys) return null;
+    if (!this.refusesKeys || !this.overfillsIndex(spec, db, args)) return null;
+    return `OOM ${this.index.error().explain()}`;
+  }
+
+  private overfillsIndex(spec: CommandSpec, db: number, args: Args): boolean {
     const { isExhausted, lacksSlots } = this.index;
     // Job queues delete with scripts. Those run as under `maxmemory` for as long as that is safe.
-    const grows = isExhausted && (lacksSlots || !spec.runsScripts) ? addsSlot : addsKey;
-    return grows(this.deps, spec, db, args) ? `OOM ${this.index.error().explain()}` : null;
+    if (!isExhausted || (spec.runsScripts && !lacksSlots))
+      return addsKey(this.deps, spec, db, args);
+    const adds = addsSlot(this.deps, spec, db, args);
+    if (adds !== "if-value-grows") return adds;
+    // A longer value can split a page, so even overwrites end when no slot is left.
+    if (spec.flags.includes("denyoom")) return lacksSlots || this.growsValue(spec, db, args);
+    // XREADGROUP and HEXPIRE add elements, but they also help to remove data.
+    return lacksSlots && this.growsValue(spec, db, args);
   }
 
   /** The records in the index that have been neither evicted nor dropped with their collection. */

@@ -34,6 +34,7 @@ export interface AdmissionDeps {
 
 /**
  * @param before - Size of the earlier writes of the same transaction.
+ * @param prefix - Precedes the error if the index has no room.
  * @returns the size of the write in bytes.
  * @throws CommandError if the write must be refused.
  */
@@ -43,6 +44,7 @@ export function admitWrite(
   db: number,
   args: Args,
   before = 0,
+  prefix = "",
 ): number {
   const { space } = deps;
   const { clientRefusal } = deps.state;
@@ -50,7 +52,7 @@ export function admitWrite(
   if (!deps.hasCommand(spec)) throw levelTooLow(spec.name);
   if (deps.memory.isExceeded && spec.flags.includes("denyoom")) throw new CommandError(outOfMemory);
   const noSlot = deps.memory.indexRefusal(spec, db, args);
-  if (noSlot !== null) throw new CommandError(noSlot);
+  if (noSlot !== null) throw new CommandError(prefix + noSlot);
   const { starts, ends, first, count } = args;
   const bytes = count === 0 ? 0 : ends[first + count - 1] - starts[first];
   if (!space.admits(bytes, spec.frees === true))
@@ -79,12 +81,9 @@ export function admitTransaction(to: AdmissionDeps, commands: readonly QueuedCom
   if (to.memory.isExceeded && commands.some(({ spec }) => spec?.flags.includes("denyoom")))
     throw new CommandError(transactionRefused + outOfMemory);
   let bytes = 0;
-  for (const { spec, db, args } of commands) {
-    if (spec === null || !isWrite(spec)) continue;
-    const noSlot = to.memory.indexRefusal(spec, db, args);
-    if (noSlot !== null) throw new CommandError(transactionRefused + noSlot);
-    bytes += admitWrite(to, spec, db, args, bytes);
-  }
+  for (const { spec, db, args } of commands)
+    if (spec !== null && isWrite(spec))
+      bytes += admitWrite(to, spec, db, args, bytes, transactionRefused);
 }
 
 /** @throws CommandError if the user's requests with this command have made the node restart. */

@@ -226,6 +226,27 @@ export class WritePreloader {
     return true;
   }
 
+  /**
+   * Finds out with a dry run whether a write adds elements, or makes a large value larger. It reads
+   * from the disk without parking the client, and leaves no notes behind.
+   * @throws CommandError if a needed record cannot be read.
+   */
+  growsValue(spec: CommandSpec, db: number, args: Args, nowMs: number): boolean {
+    const { changes } = this.dryRun;
+    const outer = this.begin(nowMs, 1, argumentBytes(args));
+    changes.checksGrowth = true;
+    try {
+      this.run(spec, args, db);
+      return changes.grows;
+    } catch (error) {
+      throw commandErrorOf(error, "ERR ");
+    } finally {
+      changes.checksGrowth = false;
+      this.forgetRequest();
+      this.end(outer);
+    }
+  }
+
   /** Returns which short writes the fast path may propose without calling `load`. */
   get residency(): Residency {
     const { resident, keys } = this;
@@ -311,9 +332,13 @@ export class WritePreloader {
 
   /** Discards the state recorded for a refused write. @returns the error for its client. */
   private refusal(error: unknown, prefix: string): unknown {
+    this.forgetRequest();
+    return commandErrorOf(error, prefix);
+  }
+
+  private forgetRequest(): void {
     this.dryRun.renamed.forgetRequest();
     this.dryRun.changes.forgetRequest();
-    return commandErrorOf(error, prefix);
   }
 
   /**

@@ -24,6 +24,10 @@ export class DryRunChanges {
    * counted.
    */
   replaces = false;
+  /** True if the command has added an element, or has made a value outside its page longer. */
+  grows = false;
+  /** True while `grows` must be exact, which costs further lookups. */
+  checksGrowth = false;
   /** The largest of the carried values that the command has looked up. */
   read: ValueSize | null = null;
   /** The lengths with which strings and roots were counted in this request, by name. */
@@ -59,6 +63,7 @@ export class DryRunChanges {
 
   beginCommand(): void {
     this.replaces = false;
+    this.grows = false;
     this.read = null;
   }
 

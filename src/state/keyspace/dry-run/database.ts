@@ -225,6 +225,7 @@ class DryRunDatabase implements Database {
     budget.change(keyOverheadBytes + key.length + size.bytes);
     budget.check();
     changes.replace(name, size);
+    changes.grows = true;
   }
 
   /** The result may be as large as a source that earlier commands of the request have created. */
@@ -282,6 +283,8 @@ class DryRunDatabase implements Database {
   }
   private writeString(key: Uint8Array, length: number): void {
     if (this.changes.replaces) return;
+    if (this.changes.checksGrowth && length > shortStringBytesMax)
+      this.changes.grows ||= length > this.memoryBytes(key);
     this.budget.charge(keyUnits(key.length));
     this.rewrite(key, length);
     this.changes.replace(nameOf(this.number, key), ValueSize.ofString(length));

@@ -20,6 +20,7 @@ import type {
   ValueFilter,
 } from "../collections.ts";
 import { chunkAt, chunkBytes, shortStringBytesMax } from "../pages/chunks.ts";
+import { pageLimits } from "../pages/collection.ts";
 import type { StoredHash } from "../types/hash.ts";
 import type { StoredList } from "../types/list.ts";
 import type { StoredSet } from "../types/set.ts";
@@ -103,6 +104,18 @@ class DryRunView<View extends CollectionView> {
     return true;
   }
 
+  /** Notes whether an element is new. @returns its argument. */
+  protected adds(isNew: boolean): boolean {
+    this.key.changes.grows ||= isNew;
+    return isNew;
+  }
+
+  /** Notes whether an element's value needs more pages of its own than before. */
+  protected overwrites(value: Uint8Array, oldLength: () => number): void {
+    if (this.key.changes.checksGrowth && value.length > pageLimits.fieldBytesMax)
+      this.adds(value.length > oldLength());
+  }
+
   /** Counts the removal of an element if it exists. */
   protected remove(exists: boolean): boolean {
     if (exists) this.change(-1);
@@ -157,6 +170,7 @@ export class DryRunString implements StringView {
     const length = Math.max(this.length, end, changes.find(name)?.bytes ?? 0);
     if (length <= shortStringBytesMax) this.writeShort(length);
     if (length <= shortStringBytesMax || changes.replaces) return;
+    changes.grows ||= end > this.length;
     this.key.rewrite();
     const chunks = changes.chunksOf(name);
     const { size } = chunks;
@@ -203,7 +217,10 @@ export class DryRunHash extends DryRunView<StoredHash> implements HashView {
       this.change(-1);
     }
     if (expireAt > 0 || this.view.isTimed) this.view.load(field, expireAt);
-    return old < 0;
+    this.overwrites(value, () => this.view.valueLength(field));
+    // A first expiry adds the field to the second tree.
+    this.adds(old === 0 && expireAt > 0);
+    return this.adds(old < 0);
   }
   delete(field: Uint8Array): boolean {
     const old = this.view.expireAt(field);
@@ -224,7 +241,7 @@ export class DryRunSet extends DryRunView<StoredSet> implements SetView {
   }
   beginAdds(): void {}
   add(member: Uint8Array): boolean {
-    return !this.change(member.length) || !this.view.has(member);
+    return !this.change(member.length) || this.adds(!this.view.has(member));
   }
   delete(member: Uint8Array): boolean {
     return this.remove(this.view.has(member));
@@ -247,10 +264,12 @@ export class DryRunList extends DryRunView<StoredList> implements ListView {
   set(index: number, value: Uint8Array): void {
     this.change(value.length);
     this.view.load(index, 1);
+    this.overwrites(value, () => this.view.get(index)?.length ?? 0);
   }
   /** The element is inserted into the page of one of its neighbours. */
   insert(index: number, value: Uint8Array): void {
     const isAdjacent = index === 0 || index === this.length;
+    this.adds(true);
     if (this.change(value.length, isAdjacent)) this.view.load(Math.max(0, index - 1), 2);
   }
   delete(index: number, count: number): void {
@@ -286,7 +305,7 @@ export class DryRunSortedSet extends DryRunView<StoredSortedSet> implements Sort
     if (!this.change(member.length)) return true;
     const isNew = this.view.rank(member) < 0;
     this.view.countBefore(score, member);
-    return isNew;
+    return this.adds(isNew);
   }
   delete(member: Uint8Array): boolean {
     return this.remove(this.view.rank(member) >= 0);
@@ -321,7 +340,7 @@ export class DryRunStream extends DryRunView<StoredStream> implements StreamView
     this.view.visitBackwards(from, count, visitor);
   }
   set(section: number, key: Uint8Array, value: Uint8Array): boolean {
-    return !this.change(key.length + value.length, true) || !this.view.has(section, key);
+    return !this.change(key.length + value.length, true) || this.adds(!this.view.has(section, key));
   }
   visitKeys(from: number, count: number, visitor: MemberVisitor): void {
     this.view.visitKeys(from, count, visitor);
