@@ -38,6 +38,8 @@ export const loads: readonly Load[] = [
   { name: "GET 1 KiB -P 16", command: ["-t", "get"], pipeline: 16, requests: 4_000_000 },
 ];
 
+export const keyName = (number: number): string => `key:${String(number).padStart(12, "0")}`;
+
 /**
  * SETs key:000000000000 up to `keys` to random values, pipelined on one connection.
  * @param options - Further arguments of SET.
@@ -66,9 +68,8 @@ export function fill(
       const values = randomBytes(fillBatch * bytes);
       let text = "";
       for (let n = 0; n < fillBatch && sent < keys; n++, sent++, left += okBytes) {
-        const key = `key:${String(sent).padStart(12, "0")}`;
         const value = values.toString("latin1", n * bytes, (n + 1) * bytes);
-        text += `${command}$16\r\n${key}\r\n$${bytes}\r\n${value}\r\n${tail}`;
+        text += `${command}$16\r\n${keyName(sent)}\r\n$${bytes}\r\n${value}\r\n${tail}`;
       }
       socket.write(text, "latin1");
     };

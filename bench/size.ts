@@ -11,7 +11,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
-import { fill } from "./load.ts";
+import { fill, keyName } from "./load.ts";
 import { ChildServer, condaProgram, programIn } from "./servers.ts";
 
 interface SizeOptions {
@@ -34,7 +34,7 @@ const mib = 2 ** 20;
 const probeMs = 20;
 const settleMs = 2500;
 const stuckMsMax = 300_000;
-const scanKeysMax = 1_000_000;
+const visitedKeysMax = 1_000_000;
 
 function diskBytes(folder: string): number {
   const names = readdirSync(folder, { recursive: true, encoding: "utf8" });
@@ -190,15 +190,28 @@ abstract class Trial {
     await this.requireAllKeys();
     await this.settle();
     this.note("peak memory of the start, MiB", peakBytes / mib);
+    this.note("memory with an empty cache, MiB", this.server.rssBytes() / mib);
+    await this.measure("reads", () => this.read());
     this.note("memory of serving, MiB", this.server.rssBytes() / mib);
     this.note("peak memory of the start, to that of serving", peakBytes / this.server.rssBytes());
     const indexBytes = await this.info("memory", "index_bytes");
     if (indexBytes > 0) this.note("index per key, bytes", indexBytes / this.options.keys);
   }
 
+  /** Reads keys from all parts of the database, which fills the small cache. */
+  private async read(): Promise<void> {
+    const { keys } = this.options;
+    const stride = Math.ceil(keys / visitedKeysMax);
+    for (let next = 0; next < keys; ) {
+      const names: string[] = [];
+      for (; names.length < 1000 && next < keys; next += stride) names.push(keyName(next));
+      if ((await this.redis.mgetBuffer(names)).includes(null)) throw new Error("it lacks keys");
+    }
+  }
+
   private async scan(): Promise<void> {
     let cursor = "0";
-    for (let seen = 0; seen < scanKeysMax; ) {
+    for (let seen = 0; seen < visitedKeysMax; ) {
       const [next, keys] = await this.redis.scan(cursor, "COUNT", 1000);
       if (next === "0") return;
       cursor = next;
