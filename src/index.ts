@@ -330,7 +330,7 @@ function openAudit(options: Placed): Promise<AuditLog | null> {
 }
 
 /**
- * Opens a data directory. A missing or empty directory becomes a new database. `stateDir` (default
+ * Opens a data directory. A directory that has never held a database gets one. `stateDir` (default
  * `~/.strongroom`) remembers the identity of the database: `open` refuses a different, missing
  * or older database in that directory (DATA_DIR_EXCHANGED, DATA_DIR_ROLLED_BACK, DATA_DIR_EMPTIED).
  * @throws StrongroomError CONFIG_INVALID for an unknown option or a wrong value, and others if the

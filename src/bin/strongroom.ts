@@ -6,9 +6,11 @@
  * may quote data.
  * @module
  */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { flushCompileCache } from "node:module";
 import { constants, homedir } from "node:os";
+import { dirname } from "node:path";
+import { fileURLToPath } from "node:url";
 import { setFlagsFromString } from "node:v8";
 import type { Audit } from "../audit/event.ts";
 import type { AlarmListener } from "../base/alarm.ts";
@@ -20,7 +22,7 @@ import {
   searchBytesFor,
   usualResidentBytes,
 } from "../base/memory-budget.ts";
-import type { CliContext } from "../cli/context.ts";
+import { type CliContext, isDisposable } from "../cli/context.ts";
 import type { Supervised } from "../cli/machine/supervised.ts";
 import { exitStatus, type Parts, run } from "../cli/program.ts";
 import { alarmMessages } from "../cli/serve/alarms.ts";
@@ -56,6 +58,8 @@ const dumpsCore = !forbidCoreDumps();
 
 const stop = new StopRequest();
 
+const programRoot = dirname(fileURLToPath(new URL("../../package.json", import.meta.url)));
+
 const context: CliContext = {
   disk: new NodeDisk(),
   random: systemRandom,
@@ -66,6 +70,7 @@ const context: CliContext = {
   streams: () => ({ input: process.stdin, output: process.stdout, error: process.stderr }),
   environment: process.env,
   home: homeOrNone(),
+  clone: existsSync(`${programRoot}/scripts/start.sh`) ? programRoot : undefined,
 };
 
 /** Empty if the user has no entry in the system's user database and HOME is not set. */
@@ -83,6 +88,9 @@ function alarmOf(logger: Logger): AlarmListener {
     // After a failed write the process must stop, because the state of the disk is unknown.
     if (event === "halted" && isStrongroomError(error, "LOG_WRITE_FAILED", "STORE_WRITE_FAILED"))
       stop.request({ kind: "fatal", error });
+    // The backup has shown that this data is outdated, so the next start is refused too.
+    const ends = event === "halted" ? "BACKUP_AHEAD" : "MACHINE_SUPERSEDED";
+    if (isStrongroomError(error, ends)) stop.request({ kind: "fatal", error });
   };
 }
 
@@ -93,6 +101,8 @@ function nodeOptions(settings: Settings): NodeOptions {
   return {
     dataDir: settings["data-dir"],
     stateDir: settings["state-dir"],
+    isDisposable: isDisposable(context, settings["data-dir"]),
+    clientPorts: [settings.port, settings["tls-port"]].filter((port) => port > 0),
     keks: settings.kek,
     encryption: settings.encryption,
     cacheBytes: settings["cache-bytes"],

@@ -3,6 +3,7 @@
  * process.
  * @module
  */
+import { join, resolve } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import type { Clock, Disk, Random } from "../base/ports.ts";
 
@@ -27,4 +28,11 @@ export interface CliContext {
   readonly environment: Record<string, string | undefined>;
   /** The user's home directory, which contains the default key file. Empty if there is none. */
   readonly home: string;
+  /** The root of the clone that the program runs from. Absent for an installed program. */
+  readonly clone?: string | undefined;
+}
+
+/** True for the directory of `npm start`, which a developer deletes in order to start afresh. */
+export function isDisposable({ clone }: CliContext, dataDir: string): boolean {
+  return clone !== undefined && resolve(dataDir) === join(clone, "data");
 }

@@ -29,7 +29,7 @@ export function addForget(program: Command, context: CliContext): void {
         const cluster = known.forget();
         context.out(
           cluster === null
-            ? `no database is remembered for ${dataDir}`
+            ? `no database is remembered for ${dataDir}; the next start accepts any database there`
             : `forgot cluster ${cluster} in ${dataDir}; the next start accepts any database there`,
         );
       } finally {

@@ -8,10 +8,10 @@
 import { dirname, join, relative, resolve } from "node:path";
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk, Random } from "../base/ports.ts";
-import { KnownData } from "../node/known-database.ts";
+import { requireNeverUsed } from "../node/known-database.ts";
 import { whereUsable } from "../platform/disk/path-errors.ts";
 import { foreignNames, holdsData } from "../replica/api/data-directory.ts";
-import type { CliContext } from "./context.ts";
+import { type CliContext, isDisposable } from "./context.ts";
 
 const kekBytes = 32;
 
@@ -71,16 +71,10 @@ interface Places {
  * Checks that `dataDir` can become a new database, before a key is created for it.
  * @throws StrongroomError if the directory is not new.
  */
-function checkNew(disk: Disk, { dataDir, stateDir }: Places, path: string): void {
+function checkNew(context: CliContext, { dataDir, stateDir }: Places, path: string): void {
+  const { disk } = context;
   if (holdsData(disk, dataDir)) throw new StrongroomError("KEK_COPY_MISSING", path);
-  if (disk.status(dataDir) !== null) {
-    const known = KnownData.claim(disk, stateDir, dataDir);
-    try {
-      known.refuseIfEmptied();
-    } finally {
-      known.release();
-    }
-  }
+  requireNeverUsed(disk, { dataDir, stateDir, isDisposable: isDisposable(context, dataDir) });
   const foreign = foreignNames(disk, dataDir).length;
   if (foreign > 0) throw new StrongroomError("DATA_DIR_FOREIGN", `${foreign} unknown files`);
 }
@@ -117,7 +111,7 @@ export function defaultKeyFile(context: CliContext, places: Places): DefaultKey 
       `the key file ${path} would be in the data directory`,
     );
   if (isThere(disk, path)) return { path, made: false };
-  whereUsable(dataDir, () => checkNew(disk, places, path));
+  whereUsable(dataDir, () => checkNew(context, places, path));
   try {
     disk.makeDirectory(dirname(path));
   } catch (cause) {

@@ -60,6 +60,19 @@ export function replaces(one: KeyringFileDocument, other: KeyringFileDocument): 
   return other.replaces !== one.historyId || one.generation > other.generation;
 }
 
+/**
+ * Marks the log as lost, because a recovery has continued the group elsewhere.
+ * @param own - The keyring of the group before that recovery.
+ * @returns false if the log no longer belongs to that generation.
+ */
+export async function stopLogOf(root: ClusterRoot, own: KeyringFileDocument): Promise<boolean> {
+  const seen = await root.recovery.inspect();
+  const now = claimedDocument(seen.document, root.place) ?? own;
+  if (areUnrelated(now, own) || now.generation > own.generation) return false;
+  if (!seen.isLost) await root.recovery.reportLoss(seen, unreachableIndex);
+  return true;
+}
+
 export class DirectoryGuard implements DirectoryTrust {
   conflict: StrongroomError | null = null;
   /** True if the directory had no rival of this node's group when it was last read. */
@@ -184,11 +197,7 @@ export class DirectoryGuard implements DirectoryTrust {
     const { root, group } = this.root.place;
     const detail = `${root}/copy/${group}/keyring belongs to ${rivalDescriptions[kind]}`;
     this.conflict = new StrongroomError("DIRECTORY_CONFLICT", detail);
-    if (!hasSucceeded(rival, own)) return;
-    const seen = await this.root.recovery.inspect();
-    const now = claimedDocument(seen.document, this.root.place) ?? own;
-    if (seen.isLost || areUnrelated(now, own) || now.generation > own.generation) return;
-    await this.root.recovery.reportLoss(seen, unreachableIndex);
+    if (hasSucceeded(rival, own)) await stopLogOf(this.root, own);
   }
 
   report(problem: StrongroomError | null): void {

@@ -13,7 +13,7 @@ import { statusCall } from "../replica/status.ts";
 import type { ClusterLog, Member } from "../storage/log/cluster-log.ts";
 
 /** Longer than a failover, so that a failover does not make the other nodes unready. */
-const silenceMsMax = 5000;
+export const silenceMsMax = 5000;
 /** The interval between probes of the leader, after a success and after a failure. */
 const pausesMs = { reached: 1000, failed: 200 } as const;
 

@@ -137,8 +137,7 @@ export class Leadership {
       const detail = `it is at log entry ${appliedIndex}, but the log ends at ${this.log.last}`;
       throw new StrongroomError("SIDECAR_NEWER", detail);
     }
-    const { needed } = replica.storageKeys;
-    if (needed !== 0) refuseOldCopy(replica, needed);
+    if (replica.storageKeys.needed !== 0) refuseOldCopy(replica);
     replica.proposer.restart();
     const ended = replica.role.takeOver();
     ended.catch(() => {});

@@ -18,7 +18,7 @@ import { Args } from "../state/commands/args.ts";
 import type { CommandSpec } from "../state/commands/command.ts";
 import { blpop } from "../state/commands/lists/blpop.ts";
 import { set } from "../state/commands/strings/set.ts";
-import { registerWriterCall } from "./storage-registration.ts";
+import { registeredEpochsCall, registerWriterCall } from "./storage-registration.ts";
 import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "./testing/nodes.ts";
 
 async function started(cluster: TestCluster, ...names: string[]): Promise<TestNode[]> {
@@ -49,6 +49,43 @@ test("membership: an old copy of a disk is refused, and halts nobody", {
   await nodes.pop()?.node.close();
   cluster.disks.set("c", old as NonNullable<typeof old>);
   await expect(cluster.open("c")).rejects.toMatchObject({ code: "WRITER_ROLLED_BACK" });
+  await requireUnharmed(nodes);
+  await closeAll(nodes);
+});
+
+test.for(["behind the log", "after a key rotation"])(
+  "membership: an old copy of a disk is refused at every start, %s",
+  async (when) => {
+    const cluster = new TestCluster();
+    const { group } = cluster;
+    group.truncates = false;
+    const nodes = await started(cluster, "a");
+    await (await cluster.open("b")).node.close();
+    const old = cluster.disks.get("b")?.fork({ kind: "kept" }) as MemoryDisk;
+    const copied = group.last;
+    await (await cluster.open("b")).node.close();
+    if (when === "after a key rotation") await nodes[0].node.rotate("storage");
+    cluster.disks.set("b", old);
+    const late = () => ({ cluster: cluster.slowParts("b", copied) });
+    for (const _ of [1, 2, 3]) {
+      const opening = cluster.open("b", {}, when === "behind the log" ? late() : {});
+      await expect(opening).rejects.toMatchObject({ code: "WRITER_ROLLED_BACK" });
+    }
+    await requireUnharmed(nodes);
+    await closeAll(nodes);
+  },
+);
+
+test("membership: a node registers with a leader that cannot report its epochs", async () => {
+  const cluster = new TestCluster();
+  const nodes = await started(cluster, "a");
+  await (await cluster.open("b")).node.close();
+  const peers = interceptCall(cluster.peers.at("b"), registeredEpochsCall, () =>
+    Promise.reject(new StrongroomError("PEER_BEHIND")),
+  );
+  const root = cluster.storage.connect(Date.now);
+  const parts = { root, peers, peerAddress: "b", clientAddress: "b:6379" };
+  nodes.push(await cluster.open("b", {}, { cluster: parts }));
   await requireUnharmed(nodes);
   await closeAll(nodes);
 });

@@ -35,6 +35,7 @@ import { SlotMigrations } from "./slots/slot-migrations.ts";
 import { LeaderSpread } from "./spread-leaders.ts";
 import { finalRefusals, StorageRegistration } from "./storage-registration.ts";
 import type { ClusterTrust } from "./trust.ts";
+import { behindEntriesMax, UnreachedLeader } from "./unreached-leader.ts";
 
 const pollMs = 10;
 /** A leader that cannot apply entries or write for this long resigns. */
@@ -47,8 +48,6 @@ const answerTimeouts = 1.5;
 const renewalShare = 0.1;
 /** The delay before an unfinished job runs again. */
 const retryMs = 200;
-/** A node that lags further behind would take too long to take over. */
-const behindEntriesMax = 50;
 /** How long a starting node waits for the other groups' documents. */
 const meetingMsMax = 2000;
 
@@ -78,6 +77,7 @@ export class Membership implements ClusterRole {
   private readonly introductions: Introductions;
   private readonly changed: () => void;
   private readonly spread = new LeaderSpread();
+  private readonly unreached: UnreachedLeader;
   private hasJoined = false;
   /** Null until the node is serving. */
   private rejoin: (() => Promise<void>) | null = null;
@@ -131,6 +131,7 @@ export class Membership implements ClusterRole {
         replica.node.keeper.document.generation > firstGeneration ? root.place.group : null,
     });
     this.publishing = this.addJobs();
+    this.unreached = this.watchFollowers();
     const groups = replica.node.cluster?.groups;
     if (groups === undefined) return;
     this.groupCalls = groupCallsOf(peers, groups, replica.node.scheduler);
@@ -180,6 +181,21 @@ export class Membership implements ClusterRole {
     return jobs.whileServing("keyring-publication", publishing, () => this.publisher.publish());
   }
 
+  private watchFollowers(): UnreachedLeader {
+    const { log, contact, leadership } = this;
+    const { node, jobs } = this.replica;
+    const { peers, clock, scheduler } = node;
+    const handOver = (reason: StrongroomError, successor?: string): Promise<void> => {
+      node.alarm("leader-unreachable", reason, reason.explain());
+      return leadership.resign(successor);
+    };
+    const leads = (): boolean => contact.isLeader;
+    const unreached = new UnreachedLeader({ log, peers, clock, scheduler, leads, handOver });
+    const checking = { everyMs: 1000, isDue: () => unreached.isSuspected };
+    jobs.whileServing("follower-contact", checking, () => unreached.check());
+    return unreached;
+  }
+
   /**
    * Follows the log until this node becomes the leader, or has applied all entries and may write
    * its store.
@@ -218,6 +234,7 @@ export class Membership implements ClusterRole {
     const { node, engine } = this.replica;
     this.checkLog();
     this.contact.tick();
+    this.unreached.tick();
     this.shareList();
     if (this.log.leads) this.checkLeader();
     if (!this.leadership.serves || !node.keeper.exists) return;

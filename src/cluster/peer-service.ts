@@ -49,7 +49,7 @@ export const keyringCall = definePeerCall(
 export const serviceCalls = [positionCall, durableCall, digestCall, keyringCall, adoptCall];
 
 /** A restore ends by rotating the peer key, and every recovery begins a new session. */
-function isFreshlyRestored(replica: Replica): boolean {
+export function isFreshlyRestored(replica: Replica): boolean {
   if (!new Rotation(new KeyRequests(replica)).wasBecause("restore", "peer")) return false;
   const index = replica.control.active("peer")?.activated ?? 0;
   return replica.contains({ index, session: replica.position.session });

@@ -8,7 +8,7 @@ import { encodeRegistration } from "../formats/codec/control.ts";
 import { openPair } from "../key-management/testing/group.ts";
 import { fresh } from "../node/testing/harness.ts";
 import { interceptCall } from "../node/testing/local-peers.ts";
-import { pause, until } from "../platform/testing/wait.ts";
+import { until } from "../platform/testing/wait.ts";
 import { refuseOldCopy, registerWriterCall } from "./storage-registration.ts";
 import { closeAll, inStep, leaderOf, TestCluster } from "./testing/nodes.ts";
 
@@ -72,20 +72,7 @@ test("registration: an emptied node with its old id returns, however slowly it r
   for (let n = 0; n < 2; n++) await cluster.kill(await cluster.open("b"));
   cluster.disks.delete("b");
   // The node's earlier registrations arrive late.
-  const root = cluster.storage.connect(Date.now);
-  const openLog = root.openLog.bind(root);
-  root.openLog = async (self) => {
-    const log = await openLog(self);
-    const follow = log.follow.bind(log);
-    log.follow = async function* (from, to) {
-      for await (const entry of follow(from, to)) {
-        if (entry.index > early) await pause(300);
-        yield entry;
-      }
-    };
-    return log;
-  };
-  const parts = { root, peers: cluster.peers.at("b"), peerAddress: "b", clientAddress: "b:6379" };
+  const parts = cluster.slowParts("b", early);
   const node = await cluster.open("b", {}, { cluster: parts });
   await inStep([leader, node]);
   expect(node.node.status().state).toBe("serving");
@@ -95,10 +82,10 @@ test("registration: an emptied node with its old id returns, however slowly it r
 test("registration: a copy that is even one epoch behind the registry is refused", async () => {
   const { replica } = (await openPair()).follower;
   const { keeper } = replica.node;
-  refuseOldCopy(replica, 1);
+  refuseOldCopy(replica);
   const older = keeper.epochOf(1) - 1;
   using _epoch = vi.spyOn(keeper, "epochOf").mockReturnValue(older);
-  expect(() => refuseOldCopy(replica, 1)).toThrow("WRITER_ROLLED_BACK");
+  expect(() => refuseOldCopy(replica)).toThrow("WRITER_ROLLED_BACK");
 });
 
 test("registration: a follower cannot register under the log key", async () => {

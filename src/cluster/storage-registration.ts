@@ -8,7 +8,7 @@
 
 import type { Epoch } from "../base/brand.ts";
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
-import { planIncarnation } from "../control/planning.ts";
+import { identityOf, planIncarnation } from "../control/planning.ts";
 import {
   controlOpcodes,
   decodeRegistration,
@@ -18,7 +18,7 @@ import type { Registration } from "../formats/codec/registration.ts";
 import { noStamp } from "../formats/codec/stamp.ts";
 import { definePeerCall } from "../replica/api/peer-call.ts";
 import type { Replica } from "../replica/replica.ts";
-import type { ClusterLog } from "../storage/log/cluster-log.ts";
+import type { ClusterLog, Member } from "../storage/log/cluster-log.ts";
 
 /**
  * True until the first registration of a new data directory, which may replace a lost one, or of
@@ -27,20 +27,50 @@ import type { ClusterLog } from "../storage/log/cluster-log.ts";
 export const hasNoEpochs = ({ keeper }: Replica["node"]): boolean =>
   [...keeper.document.keys.values()].every(({ localEpoch }) => localEpoch === 0);
 
+/** The last epoch that a node has registered under each storage key. */
+type RegisteredEpochs = readonly (readonly [keyId: number, epoch: number])[];
+
+function registeredEpochs({ control }: Replica, nodeId: string): RegisteredEpochs {
+  const { node16, fullNodeId } = identityOf(nodeId);
+  return [...control.keys.values()].flatMap(({ id, purpose }) => {
+    const row = purpose === "storage" ? control.writer(id, node16) : null;
+    return row?.fullNodeId === fullNodeId ? [[id, row.lastSeen] as const] : [];
+  });
+}
+
+/** Asks the leader, whose registry is complete. @throws NODE_NOT_LEADER. */
+export const registeredEpochsCall = definePeerCall(
+  "registered-epochs",
+  { idempotent: true },
+  async (replica: Replica, nodeId: string): Promise<RegisteredEpochs> => {
+    if (replica.state.notLeader !== null) throw replica.state.notLeader;
+    return registeredEpochs(replica, nodeId);
+  },
+);
+
 /**
  * Refuses a data directory that was copied before the node's last incarnation, unless it is new.
+ * That incarnation may be under a key that has been replaced since.
  * @throws WRITER_ROLLED_BACK.
  */
-export function refuseOldCopy(replica: Replica, keyId: number): void {
-  const { node, control } = replica;
-  const { keeper, identity } = node;
-  const lastSeen = control.writer(keyId, identity.node16)?.lastSeen ?? 0;
-  const known = keeper.epochOf(keyId);
-  if (hasNoEpochs(node) || lastSeen <= known) return;
-  throw new StrongroomError(
-    "WRITER_ROLLED_BACK",
-    `epoch ${known}, but epoch ${lastSeen} is registered`,
+export function refuseOldCopy(
+  replica: Replica,
+  registered = registeredEpochs(replica, replica.node.identity.id),
+): void {
+  const { node } = replica;
+  if (hasNoEpochs(node)) return;
+  const used = [...node.keeper.document.keys].filter(
+    ([, { purpose, localEpoch }]) => purpose === "storage" && localEpoch > 0,
   );
+  // A directory that has replaced a lost one knows nothing about the epochs under earlier keys.
+  const newest = Math.max(0, ...used.map(([keyId]) => keyId));
+  const active = replica.control.active("storage")?.id;
+  for (const [keyId, lastSeen] of registered) {
+    const known = node.keeper.epochOf(keyId);
+    if (lastSeen <= known || (keyId < newest && keyId !== active)) continue;
+    const detail = `epoch ${known} under key ${keyId}, but epoch ${lastSeen} is registered`;
+    throw new StrongroomError("WRITER_ROLLED_BACK", detail);
+  }
 }
 
 /** Errors that are fatal for this node. All other errors are left to the leader. */
@@ -86,6 +116,8 @@ export class StorageRegistration {
   /** The last epoch that a new data directory has tried. */
   private triedEpoch = 0;
   private reported = "";
+  /** True once the directory has been compared with the leader's registry. */
+  private isCompared = false;
 
   constructor(replica: Replica, log: ClusterLog) {
     this.replica = replica;
@@ -118,6 +150,8 @@ export class StorageRegistration {
     // The leader can be an earlier process of this node that the others have not declared dead yet.
     if (control.keyringIndex === 0 || leader === null || leader.nodeId === self.nodeId)
       return false;
+    this.isCompared ||= this.isNew || (await this.compareWith(leader));
+    if (!this.isCompared) return false;
     if (storageKeys.needed === this.replaced || this.replica.isBehindKeyring) return false;
     if (again || this.planned?.dek !== storageKeys.needed) this.planned = await this.plan();
     const { dek, epoch } = this.planned;
@@ -141,6 +175,24 @@ export class StorageRegistration {
     storageKeys.registered(dek, epoch);
     await this.rotateStore();
     return true;
+  }
+
+  /**
+   * Hazard: this node may not have applied the registration that exposes it as an old copy. Each
+   * attempt would then raise the epoch in its keyring file, until that matches the registry.
+   * @returns false if the leader has not answered. @throws WRITER_ROLLED_BACK.
+   */
+  private async compareWith(leader: Member): Promise<boolean> {
+    const { peers, identity } = this.replica.node;
+    const found = await peers.atNode(leader, registeredEpochsCall, identity.id).catch((error) => {
+      if (!isStrongroomError(error)) throw error;
+      // Version 1.0.0-rc.2 does not serve the call.
+      if (error.code === "PEER_BEHIND") return [];
+      if (!error.retryable) this.report(error);
+      return null;
+    });
+    if (found !== null) refuseOldCopy(this.replica, found);
+    return found !== null;
   }
 
   /** Flushes a new key first: without etcd, a lost keyring file is rebuilt from the store. */
@@ -172,7 +224,7 @@ export class StorageRegistration {
         this.triedEpoch = Math.max(storage.epoch, this.triedEpoch + 1);
         return { storage: { ...storage, epoch: this.triedEpoch as Epoch }, epochs: new Map() };
       }
-      refuseOldCopy(this.replica, storage.dek);
+      refuseOldCopy(this.replica);
       return { storage, epochs: new Map([[storage.dek, storage.epoch]]) };
     });
     this.replica.executor.planned(storage.salt, this.passing);

@@ -7,6 +7,7 @@
 import type { LogIndex } from "../base/brand.ts";
 import { equalBytes } from "../base/bytes.ts";
 import { type ErrorCode, isStrongroomError, StrongroomError } from "../base/errors.ts";
+import { isFreshlyRestored } from "../cluster/peer-service.ts";
 import { describePosition, type KnownPosition } from "../control/positions.ts";
 import { controlTables } from "../control/records.ts";
 import type { ControlState } from "../control/state.ts";
@@ -16,6 +17,7 @@ import type { LocalRow, LocalRows } from "../replica/keystate/local-records.ts";
 import type { Replica } from "../replica/replica.ts";
 import { restoreRecord } from "../state/machine/records.ts";
 import type { LogEntry, ReplicatedLog } from "../storage/log/log.ts";
+import type { KnownData } from "./known-database.ts";
 
 export type Close = () => void | Promise<void>;
 
@@ -112,12 +114,43 @@ export async function checkPosition(
   state: ControlState,
   storedIndex: number,
 ): Promise<void> {
-  if (known === undefined || state.starts.contains(storedIndex, known)) return;
+  if (known === undefined || (await hasPosition(known, log, state, storedIndex))) return;
+  throw new StrongroomError("DATA_DIR_ROLLED_BACK", `it lacks ${describePosition(known)}`);
+}
+
+async function hasPosition(
+  known: KnownPosition,
+  log: LogEntries,
+  state: ControlState,
+  storedIndex: number,
+): Promise<boolean> {
+  if (state.starts.contains(storedIndex, known)) return true;
   const index = known.index as LogIndex;
   if (index > storedIndex && index <= log.last)
     for await (const { entry } of log.follow(index, index))
-      if (logDigestOf(entry, state.deps.sha256).toString("hex") === known.digest) return;
-  throw new StrongroomError("DATA_DIR_ROLLED_BACK", `it lacks ${describePosition(known)}`);
+      if (logDigestOf(entry, state.deps.sha256).toString("hex") === known.digest) return true;
+  return false;
+}
+
+/**
+ * `checkPosition` for a database under a new path. It must continue one of the directories in which
+ * it has been served, unless it comes from a restore or runs beside its original. Call with the
+ * state of the store.
+ * @throws DATA_DIR_ROLLED_BACK, STATE_DIR_UNUSABLE.
+ */
+export async function checkNewPath(known: KnownData, replica: Replica): Promise<void> {
+  const { log, control, store } = replica;
+  const { appliedIndex } = store.durable;
+  const siblings = known.siblings();
+  if (siblings.length === 0) return;
+  if (appliedIndex === log.last && isFreshlyRestored(replica)) return known.accept();
+  for (const sibling of siblings)
+    if (await hasPosition(sibling.position, log, control, appliedIndex))
+      return known.continueFrom(sibling);
+  if (known.isBeside(siblings)) return known.accept();
+  const [{ position, directory }] = siblings;
+  const detail = `it lacks ${describePosition(position)}, which was written in ${directory}`;
+  throw new StrongroomError("DATA_DIR_ROLLED_BACK", detail);
 }
 
 /**

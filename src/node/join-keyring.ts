@@ -88,12 +88,13 @@ async function awaitFounding(options: NodeOptions, deps: JoinDeps): Promise<Buff
     }
   };
   const emptied =
-    "the data directory used to hold a database: if it is permanently lost, delete the directory";
+    "the data directory used to hold a database: mount its volume, or, if the database is " +
+    "permanently lost, delete the directory and run `strongroom forget`";
   const objection = known?.isEmptied === true ? emptied : null;
   const { founders } = options;
   const founding = { recovery: root.recovery, peerAddress, founders, objection, create };
   const shared = await awaitDocument({ ...joining, ...founding, directory });
-  // As on a single node, a new database may replace one whose directory was deleted.
+  // As on a single node, a new database may replace one whose disposable directory was deleted.
   if (objection === null) known?.forget();
   return shared;
 }

@@ -5,10 +5,12 @@
 // @module-tag virtual-time
 
 import { expect, test } from "vitest";
+import { TestCluster } from "../cluster/testing/nodes.ts";
 import { checkDurability } from "../platform/testing/durability.ts";
 import { type CrashVariant, MemoryDisk } from "../platform/testing/memory-disk.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import { claimKnown, KnownData } from "./known-database.ts";
+import { removeTree } from "./restore/new-directory.ts";
 import { stateFolderOf } from "./state-directory.ts";
 import { openTestNode, smallOptions } from "./testing/harness.ts";
 
@@ -51,8 +53,13 @@ function copy(disk: MemoryDisk, from: string, to: string): void {
   }
 }
 
-function forget(disk: MemoryDisk): void {
-  const known = KnownData.claim(disk, "/state", "/data");
+function move(disk: MemoryDisk, from: string, to: string): void {
+  copy(disk, from, to);
+  removeTree(disk, from);
+}
+
+function forget(disk: MemoryDisk, dataDir = "/data"): void {
+  const known = KnownData.claim(disk, "/state", dataDir);
   known.forget();
   known.release();
 }
@@ -105,7 +112,35 @@ test("known: ignoring the keyring file does not make an emptied directory a new 
   expect(await read(disk, { rebuildSidecar: true })).toBe("DATA_DIR_EMPTIED");
 });
 
-test("known: a data directory that was deleted is created again, with an alarm", async () => {
+test("known: a missing data directory is refused at every start, until it returns", async () => {
+  const disk = new MemoryDisk();
+  await write(disk, "first");
+  move(disk, "/data", "/volume");
+  for (const _ of [1, 2]) expect(await read(disk)).toBe("DATA_DIR_EMPTIED");
+  expect(disk.status("/data")).toBe(null);
+  move(disk, "/volume", "/data");
+  expect(await read(disk)).toMatch("first");
+  move(disk, "/data", "/volume");
+  forget(disk);
+  expect(await read(disk)).toBe("$-1\r\n");
+});
+
+test("known: a member whose volume is missing founds nothing, alone or in a new etcd", async () => {
+  const cluster = new TestCluster();
+  await (await cluster.open("a")).node.close();
+  const disk = cluster.disks.get("a") as MemoryDisk;
+  move(disk, "/data", "/volume");
+  expect(await read(disk)).toBe("DATA_DIR_EMPTIED");
+  const emptied = new TestCluster();
+  emptied.disks.set("a", disk);
+  const alarms: string[] = [];
+  const alarm = (_: string, detail: string): void => void alarms.push(detail);
+  const starting = emptied.open("a", {}, { alarm, stopping: () => alarms.length > 0 });
+  await expect(starting).rejects.toThrow("NODE_STOPPING");
+  expect(alarms.join()).toContain("mount its volume");
+});
+
+test("known: a disposable directory that was deleted is created again, with an alarm", async () => {
   const disk = new MemoryDisk();
   await write(disk, "first");
   await write(disk, "other", { dataDir: "/other" });
@@ -113,12 +148,12 @@ test("known: a data directory that was deleted is created again, with an alarm",
   remove(disk, "/data");
   disk.removeDirectory("/data");
   // A refused start does not change which database is accepted.
-  expect(await read(disk, { keks: [] })).toBe("KEK_NOT_CONFIGURED");
+  expect(await read(disk, { keks: [], isDisposable: true })).toBe("KEK_NOT_CONFIGURED");
   copy(disk, "/other", "/data");
   expect(await read(disk)).toBe("DATA_DIR_EXCHANGED");
   remove(disk, "/data");
   disk.removeDirectory("/data");
-  const { node, run, alarms } = await openTestNode(disk);
+  const { node, run, alarms } = await openTestNode(disk, { isDisposable: true });
   expect(await run("GET", "who")).toBe("$-1\r\n");
   await node.close();
   expect(alarms.join()).toMatch(/^data-dir-gone: \/data held cluster [0-9a-f]{32}$/);
@@ -127,7 +162,7 @@ test("known: a data directory that was deleted is created again, with an alarm",
   expect(await read(disk)).toBe("DATA_DIR_EXCHANGED");
 });
 
-test("known: an old copy is served only at another path or with another state", async () => {
+test("known: an old copy is refused under any path, until an operator accepts it", async () => {
   const disk = new MemoryDisk();
   await write(disk, "old");
   copy(disk, "/data", "/saved");
@@ -135,8 +170,60 @@ test("known: an old copy is served only at another path or with another state", 
   remove(disk, "/data");
   copy(disk, "/saved", "/data");
   expect(await read(disk)).toBe("DATA_DIR_ROLLED_BACK");
-  expect(await read(disk, { dataDir: "/saved" })).toMatch("old");
+  for (const _ of [1, 2])
+    expect(await read(disk, { dataDir: "/saved" })).toBe("DATA_DIR_ROLLED_BACK");
+  copy(disk, "/saved", "/accepted");
+  forget(disk, "/accepted");
+  expect(await read(disk, { dataDir: "/accepted" })).toMatch("old");
   expect(await read(disk, { stateDir: "/elsewhere" })).toMatch("old");
+});
+
+test("known: the newest data may move, and copies from before the move become old", async () => {
+  const disk = new MemoryDisk();
+  await write(disk, "old");
+  copy(disk, "/data", "/saved");
+  move(disk, "/data", "/moved");
+  await write(disk, "new", { dataDir: "/moved" });
+  expect(await read(disk, { dataDir: "/saved" })).toBe("DATA_DIR_ROLLED_BACK");
+  copy(disk, "/saved", "/data");
+  expect(await read(disk)).toBe("DATA_DIR_ROLLED_BACK");
+  removeTree(disk, "/data");
+  move(disk, "/moved", "/data");
+  expect(await read(disk)).toMatch("new");
+});
+
+test("known: a copy that has been served does not affect its original", async () => {
+  const disk = new MemoryDisk();
+  await write(disk, "original");
+  copy(disk, "/data", "/clone");
+  await write(disk, "clone", { dataDir: "/clone" });
+  expect(await read(disk)).toMatch("original");
+  move(disk, "/data", "/moved");
+  expect(await read(disk, { dataDir: "/moved" })).toMatch("original");
+});
+
+test("known: a copy does not affect an original whose record has no position", async () => {
+  const disk = new MemoryDisk();
+  await write(disk, "original");
+  const known = KnownData.claim(disk, "/state", "/data");
+  known.forgetPosition();
+  known.release();
+  copy(disk, "/data", "/clone");
+  await write(disk, "clone", { dataDir: "/clone" });
+  expect(await read(disk)).toMatch("original");
+});
+
+test("known: an old copy may run beside its original, but not in its place", async () => {
+  const disk = new MemoryDisk();
+  await write(disk, "old", { clientPorts: [1] });
+  copy(disk, "/data", "/saved");
+  await write(disk, "new", { clientPorts: [1, 2] });
+  const readAt = (...clientPorts: number[]) => read(disk, { dataDir: "/saved", clientPorts });
+  expect(await readAt(2, 3)).toBe("DATA_DIR_ROLLED_BACK");
+  move(disk, "/data", "/volume");
+  expect(await readAt(3)).toBe("DATA_DIR_ROLLED_BACK");
+  move(disk, "/volume", "/data");
+  expect(await readAt(3)).toMatch("old");
 });
 
 test("known: a start without a writable state directory is refused", async () => {
@@ -260,6 +347,8 @@ test("record: its position only advances, and only while it is locked", async ()
 test("record: a start that cannot update it leaves no lock behind", async () => {
   const { disk, claim } = await recorded();
   disk.fail("rename", "ENOSPC");
-  expect(() => claimKnown(disk, smallOptions, () => {})).toThrow("STATE_DIR_UNUSABLE");
+  expect(() => claimKnown(disk, { ...smallOptions, isDisposable: true }, () => {})).toThrow(
+    "STATE_DIR_UNUSABLE",
+  );
   expect(claim).not.toThrow();
 });

@@ -12,13 +12,18 @@
 
 import { join, resolve } from "node:path";
 import type { Alarm } from "../base/alarm.ts";
-import { StrongroomError } from "../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import type { Disk, FileLock } from "../base/ports.ts";
 import { TurnQueue } from "../base/turn-queue.ts";
 import type { KnownPosition } from "../control/positions.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
-import { isUsed } from "../replica/api/data-directory.ts";
-import { defaultStateDir, stateFolderOf, whereStateUsable } from "./state-directory.ts";
+import { holdsData, isUsed } from "../replica/api/data-directory.ts";
+import {
+  defaultStateDir,
+  stateFolderOf,
+  stateFolders,
+  whereStateUsable,
+} from "./state-directory.ts";
 
 const recordVersion = 1;
 const recordBytesMax = 64 * 1024;
@@ -36,7 +41,17 @@ export interface DatabaseIdentity {
 
 type CheckedDatabase = Pick<DatabaseIdentity, "cluster" | "clear">;
 
+/** Another directory in which a single node has served the same database. */
+interface Sibling {
+  readonly directory: string;
+  readonly position: KnownPosition;
+  /** Empty if they are unknown. */
+  readonly ports: readonly number[];
+}
+
 interface KnownRecord {
+  /** The data directory, as found in the file. */
+  readonly directory?: string;
   /** Hexadecimal. */
   readonly cluster: string;
   readonly nodeId: string;
@@ -46,6 +61,10 @@ interface KnownRecord {
   readonly encrypted: boolean;
   /** An entry that is durable in a single node's log or store. */
   readonly position?: KnownPosition | undefined;
+  /** True if the data was not created here, or has been moved away. See `siblings`. */
+  readonly adopted?: boolean;
+  /** The client ports at the time when the position was recorded. */
+  readonly ports?: readonly number[];
 }
 
 function recordFile(folder: string): string {
@@ -67,8 +86,10 @@ function readRecord(disk: Disk, folder: string): KnownRecord | null {
     const flags = typeof fresh === "boolean" && typeof encrypted === "boolean";
     const known =
       version === recordVersion && flags && (position === undefined || isPosition(position));
+    const ports = Array.isArray(read.ports) ? read.ports : [];
+    const place = { directory: String(read.directory), ports, adopted: read.adopted === true };
     if (known && typeof nodeId === "string" && /^[0-9a-f]{32}$/.test(cluster))
-      return { cluster, nodeId, new: fresh, encrypted, position };
+      return { ...place, cluster, nodeId, new: fresh, encrypted, position };
   } catch (error) {
     if (!(error instanceof SyntaxError || error instanceof TypeError)) throw error;
   }
@@ -103,6 +124,8 @@ export function checkKnown(
 
 /** The record for one data directory. A node keeps it locked while it uses the directory. */
 export class KnownData {
+  /** See `NodeOptions.clientPorts`. */
+  ports: readonly number[] = [];
   private readonly disk: Disk;
   private readonly stateDir: string;
   /** Absolute path. */
@@ -159,9 +182,8 @@ export class KnownData {
   }
 
   /**
-   * Must be called before the data directory is created. If the whole directory is missing, it was
-   * deleted deliberately, so the record then allows a new database, but not a different existing
-   * one.
+   * Only for a disposable directory, and before it is created. If the whole directory is missing,
+   * the record allows a new database, but not a different existing one.
    * @returns the deleted cluster; null if there is none.
    */
   allowNewIfGone(): string | null {
@@ -171,7 +193,7 @@ export class KnownData {
     return record.cluster;
   }
 
-  /** True if a directory without data used to hold a database and was not deleted as a whole. */
+  /** True if a directory without data used to hold a database. */
   get isEmptied(): boolean {
     const { disk, dataDir, record } = this;
     return (record !== null && !record.new) || isUsed(disk, dataDir);
@@ -200,7 +222,7 @@ export class KnownData {
   confirm(database: DatabaseIdentity): void {
     const { record, dataDir } = this;
     checkSame(record, dataDir, database);
-    const found = { ...recordOf(database, false), position: record?.position };
+    const found = { adopted: record === null, ...record, ...recordOf(database, false) };
     if (record === null || record.new || record.encrypted !== found.encrypted) this.write(found);
   }
 
@@ -215,7 +237,7 @@ export class KnownData {
       const { record } = this;
       if (record === null || this.isReleased || position.index <= (record.position?.index ?? 0))
         return;
-      const next = { ...record, position };
+      const next = { ...record, position, ...(this.ports.length > 0 && { ports: this.ports }) };
       await this.disk.replaceFileAsync(recordFile(this.folder), this.encode(next));
       this.record = next;
     });
@@ -227,11 +249,73 @@ export class KnownData {
   }
 
   /**
-   * Deletes the record, so that the next start accepts any database.
+   * The directories that data from elsewhere must be compared with. Call after `confirm`.
+   * @returns nothing if the data was created here, has a position, or has been accepted as it is.
+   * @throws STATE_DIR_UNUSABLE.
+   */
+  siblings(): Sibling[] {
+    const { disk, stateDir, record } = this;
+    return whereStateUsable(stateDir, () => {
+      if (record?.adopted !== true || record.position !== undefined) return [];
+      if (disk.status(this.acceptedPath) !== null) return [];
+      const folders = stateFolders(disk, stateDir).filter(
+        (folder) => disk.status(folder)?.kind === "directory",
+      );
+      return folders.flatMap((folder) => {
+        const { cluster, directory = "", position, ports = [] } = readRecord(disk, folder) ?? {};
+        return cluster === record.cluster && position ? [{ directory, position, ports }] : [];
+      });
+    });
+  }
+
+  /** True if the original is still in its place, and its clients would not reach this node. */
+  isBeside(siblings: readonly Sibling[]): boolean {
+    const isApart = ({ ports }: Sibling): boolean =>
+      ports.length > 0 && !ports.some((port) => this.ports.includes(port));
+    if (this.ports.length === 0 || !siblings.every(isApart)) return false;
+    return siblings.some(({ directory }) => holdsData(this.disk, directory));
+  }
+
+  /** Exempts the directory from the comparison with its siblings. @throws STATE_DIR_UNUSABLE. */
+  accept(): void {
+    whereStateUsable(this.stateDir, () =>
+      this.disk.replaceFile(this.acceptedPath, Buffer.alloc(0)),
+    );
+  }
+
+  /**
+   * Adopts the position of a sibling whose history this directory contains. If the data has been
+   * moved from there, the sibling loses its position, which would never advance again, and would
+   * therefore vouch for every copy from the time of the move.
+   * @throws STATE_DIR_UNUSABLE, and the disk's errors.
+   */
+  async continueFrom({ directory, position }: Sibling): Promise<void> {
+    const { disk, stateDir } = this;
+    await this.notePosition(position);
+    if (holdsData(disk, directory)) return;
+    try {
+      const former = KnownData.claim(disk, stateDir, directory);
+      using held = new DisposableStack();
+      held.defer(() => former.release());
+      if (disk.status(former.acceptedPath) !== null) disk.unlink(former.acceptedPath);
+      if (former.record) former.write({ ...former.record, position: undefined, adopted: true });
+    } catch (error) {
+      // A node in another container is using that path, so nothing was moved.
+      if (!isStrongroomError(error, "DATA_DIR_IN_USE")) throw error;
+    }
+  }
+
+  private get acceptedPath(): string {
+    return join(this.folder, "accepted");
+  }
+
+  /**
+   * Deletes the record, so that the next start accepts any database, and any copy of it.
    * @returns the recorded cluster; null if there was none.
    */
   forget(): string | null {
     const { record } = this;
+    this.accept();
     if (record === null) return null;
     whereStateUsable(this.stateDir, () => {
       this.disk.unlink(recordFile(this.folder));
@@ -251,7 +335,7 @@ export class KnownData {
   }
 
   private encode(record: KnownRecord): Buffer {
-    const value = { version: recordVersion, directory: this.dataDir, ...record };
+    const value = { version: recordVersion, ...record, directory: this.dataDir };
     return Buffer.from(`${JSON.stringify(value, null, 2)}\n`);
   }
 
@@ -264,22 +348,39 @@ export class KnownData {
 }
 
 /**
- * Locks the record at startup, before the data directory is created or locked.
+ * Locks the record at startup, before the data directory is created or locked. Hazard: a directory
+ * on a volume that is not mounted looks exactly like one that was deleted on purpose.
  * @throws the same errors as `KnownData.claim`.
  */
 export function claimKnown(
   disk: Disk,
-  { dataDir, stateDir = defaultStateDir() }: Pick<NodeOptions, "dataDir" | "stateDir">,
+  options: Pick<NodeOptions, "dataDir" | "stateDir" | "isDisposable" | "clientPorts">,
   alarm: Alarm,
 ): KnownData {
+  const { dataDir, stateDir = defaultStateDir(), isDisposable = false } = options;
   const known = KnownData.claim(disk, stateDir, dataDir);
+  known.ports = options.clientPorts ?? [];
   try {
-    const gone = known.allowNewIfGone();
+    const gone = isDisposable ? known.allowNewIfGone() : null;
     if (gone !== null) alarm("data-dir-gone", `${dataDir} held cluster ${gone}`);
     return known;
   } catch (error) {
     known.release();
     throw error;
+  }
+}
+
+/**
+ * For commands that prepare a new database in a directory without data, before they write anything.
+ * @throws DATA_DIR_EMPTIED, and the same errors as `KnownData.claim`.
+ */
+export function requireNeverUsed(disk: Disk, options: Parameters<typeof claimKnown>[1]): void {
+  // The node raises the alarm when it starts.
+  const known = claimKnown(disk, options, () => {});
+  try {
+    known.refuseIfEmptied();
+  } finally {
+    known.release();
   }
 }
 

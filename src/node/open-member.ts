@@ -6,7 +6,7 @@
  */
 
 import { requireNoNewerBackup } from "../backup/write/recovery.ts";
-import { requireCurrentSoleVoter } from "../backup/write/start.ts";
+import { requireCurrentSoleVoter, requireNoSuccessor } from "../backup/write/start.ts";
 import { assert } from "../base/assert.ts";
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { peerKeyIdOf, requirePeerKey } from "../cluster/document.ts";
@@ -75,6 +75,8 @@ export class MemberOpening {
   private holder: ClusterLog | null = null;
   /** They stay until the node has caught up, because the log may move on before that. */
   private readonly received: ReceivedFiles;
+  /** True once the node has joined. From then on, only a leader compares itself with the backup. */
+  private hasJoined = false;
 
   constructor(system: NodeSystem, trust: ClusterTrust, closers: Close[]) {
     const { cluster } = system;
@@ -229,8 +231,10 @@ export class MemberOpening {
     await membership.join();
     await this.received.remove();
     if (membership.follows) confirmReplayed(node.keeper.document, control, encryption);
+    if (!this.hasJoined) await requireNoSuccessor(replica);
     if (membership.leads) await requireCurrentSoleVoter(replica);
     await membership.meetGroups();
+    this.hasJoined = true;
     view.joined(membership);
     return membership;
   }

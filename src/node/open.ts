@@ -35,6 +35,7 @@ import { resumeAtStore } from "../replica/resume.ts";
 import {
   type Close,
   checkLogMatchesStore,
+  checkNewPath,
   checkPosition,
   closeAll,
   keyringFileRebuildReason,
@@ -348,6 +349,8 @@ class Opening {
     checkLogLength(keeper.document, log.last);
     await checkPosition(this.known?.position, log, control, store.durable.appliedIndex);
     await this.restore(opened);
+    // A member that is being detached has been compared with its group instead.
+    if (this.known && keeper.document.generation === 0) await checkNewPath(this.known, replica);
     const { skipEntry = 0 } = this.system.options;
     // A later start would skip whichever entry gets this index.
     if (skipEntry > log.last)

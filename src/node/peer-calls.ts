@@ -7,7 +7,8 @@
 import { probeKeyringCall } from "../cluster/doctor/examination.ts";
 import { groupUserCalls } from "../cluster/group-users.ts";
 import { keyCalls } from "../cluster/key-forwarding.ts";
-import { registerWriterCall } from "../cluster/storage-registration.ts";
+import { callBackCall } from "../cluster/machines/machines.ts";
+import { registeredEpochsCall, registerWriterCall } from "../cluster/storage-registration.ts";
 import { leaveCall } from "../cluster/view.ts";
 import { rewriteCall } from "../key-management/erasure/node-steps.ts";
 import { erasureCalls } from "../key-management/erasure/operations.ts";
@@ -24,6 +25,8 @@ import { enrollmentCall, probePortsCall } from "./enrollment.ts";
 const replicaCalls = [
   statusCall,
   registerWriterCall,
+  registeredEpochsCall,
+  callBackCall,
   changeUsersCall,
   leaveCall,
   probeKeyringCall,

@@ -154,3 +154,20 @@ test("recover: the store is enough, without etcd's files and keys.json", { timeo
   expect(await joined.call("SCARD", "set")).toBe("52");
   await Promise.all([a.kill(), joined.kill()]);
 });
+
+test("a machine that finds a recovery in its backup stops for good", { timeout }, async () => {
+  const machine = new Machine({ ...shared, backup: temporaryFolder() });
+  machine.environment.KEK = kek;
+  await machine.init().says();
+  await until(async () => (await machine.admin.status()).node.backup?.state === "current");
+  await machine.stop();
+  const lost = join(temporaryFolder(), "lost");
+  cpSync(machine.folder, lost, { recursive: true });
+  await machine.start("cluster", "recover", "--lost", "none", "--yes").says();
+  await until(async () => (await machine.admin.status()).node.backup?.state === "current");
+  await machine.stop();
+  rmSync(machine.folder, { recursive: true });
+  renameSync(lost, machine.folder);
+  await machine.start("serve").fails("MACHINE_SUPERSEDED");
+  expect([machine.process.printed, machine.file.state]).toEqual(["", "superseded"]);
+});

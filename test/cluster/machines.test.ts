@@ -78,6 +78,7 @@ test("join: a second machine must first forget its former database", { timeout }
   await untilReady(second.start("serve", "--bind", second.host));
   await second.kill();
   rmSync(second.dataDir, { recursive: true });
+  await second.init().fails("DATA_DIR_EMPTIED");
   await first.says();
   const token = await first.token();
   await second.join(token, "--setup-only").fails("strongroom forget");

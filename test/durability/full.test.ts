@@ -126,7 +126,9 @@ async function mounted(): Promise<readonly string[]> {
 async function onTmpfs(): Promise<Subject> {
   const flags = ["--segment-bytes", "2mb", "--log-file-bytes", "1mb", "--cache-bytes", "4mb"];
   const prefix = await mounted();
-  const server = await new Server({ dataDir: join(place, "data"), prefix, flags }).start();
+  // Each test has a new database at the same path.
+  const places = { dataDir: join(place, "data"), stateDir: join(temporaryFolder(), "state") };
+  const server = await new Server({ ...places, prefix, flags }).start();
   let client = await server.client();
   /** Fills the tmpfs through the node's view of it, and frees it again. */
   const ballast = (bytes: number): void => {

@@ -71,6 +71,14 @@ test("start: creates a key once, keeps the data, and needs the key afterwards", 
   second.signal("SIGINT");
   expect((await second.ended).status, second.output).toBe(0);
 
+  rmSync(join(tree, "data"), { recursive: true });
+  const afresh = await start(port);
+  const empty = await ready(afresh, port);
+  expect(await empty.call("GET", "greeting")).toBe(null);
+  empty.close();
+  afresh.signal("SIGTERM");
+  expect((await afresh.ended).status, afresh.output).toBe(0);
+
   const bytes = readFileSync(key);
   rmSync(key);
   const refused = await (await start(port)).ended;

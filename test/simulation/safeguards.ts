@@ -68,7 +68,7 @@ export const sceneSafeguards: Readonly<Record<string, { scene: string; edits: Ed
   /** A later generation in the directory stops the log in the old home. */
   "later-generation": {
     scene: "stale-node",
-    edits: [[directoryGuard, "if (!hasSucceeded(rival, own)) return;", "return;"]],
+    edits: [[directoryGuard, "if (hasSucceeded(rival, own))", "if (false)"]],
   },
   /** Only an authentic document does so. */
   "authentic-generation": {

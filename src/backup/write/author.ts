@@ -6,6 +6,7 @@
 import { firstGeneration } from "../../control/document.ts";
 import type { Author } from "../../formats/backup/content.ts";
 import type { TimelineName } from "../../formats/backup/names.ts";
+import type { NodeSystem } from "../../replica/node-context.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 import { activityOf, describeTimeline, idleMsMax } from "../read/authorship.ts";
 import { readOrigin } from "../timeline-row.ts";
@@ -18,7 +19,17 @@ import {
 } from "./writer-epochs.ts";
 
 /** A running writer's newest record is younger than this, allowing for clock skew. */
-const freshMsMax = idleMsMax + 5000;
+export const freshMsMax = idleMsMax + 5000;
+
+/** A recovery with a shortened wait does not show that the former leader has fallen silent. */
+export const hasShortWait = ({ options }: NodeSystem): boolean =>
+  options.recoveryWaitMs !== undefined && options.recoveryWaitMs < 2 * freshMsMax;
+
+/** True during the steps of `cluster recover --lost`. */
+export function isRecovering({ cluster }: NodeSystem): boolean {
+  const state = cluster?.machine?.file.state;
+  return state === "salvage" || state === "renew";
+}
 
 export function authorOf(replica: BackupReplica): Author {
   const { identity, host, disk, options, keeper } = replica.node;
@@ -27,7 +38,8 @@ export function authorOf(replica: BackupReplica): Author {
     nodeId: identity.id,
     host,
     dataDir: disk.realPath(options.dataDir),
-    historyId,
+    // A recovery that can still fail must not stop the other machines.
+    historyId: isRecovering(replica.node) ? "" : historyId,
     generation,
     origin: readOrigin(replica),
   };
@@ -63,11 +75,10 @@ export async function otherWriter(
  * @returns a description of the timeline, or null if it has no such head.
  */
 export async function originalOfClone(replica: BackupReplica, reader: Reader, head: ReadRecord) {
-  const { clock, keeper, options } = replica.node;
+  const { clock, keeper } = replica.node;
   const { generation } = keeper.document;
   const nowMs = clock.nowMs();
-  // A shortened wait proves nothing.
-  if (options.recoveryWaitMs !== undefined && options.recoveryWaitMs < 2 * freshMsMax) return null;
+  if (hasShortWait(replica.node)) return null;
   if (generation <= firstGeneration || activityOf(head.content, nowMs) !== "live") return null;
   if (Math.abs(nowMs - head.content.timeMs) >= freshMsMax) return null;
   const author = await readAuthor(reader, head).catch((error) => {

@@ -114,9 +114,11 @@ export class Chain {
     const salt = random.public(recordSaltBytes);
     const header = { ...place, number, previous: timeline.digest, writerEpoch, salt };
     const record = sealRecord(primitives, key, header, content);
+    const sentMs = scope.monotonicMs;
     await scope.upload(scope.context.jobs.entries, recordName(place, number), record);
     scope.signal.throwIfAborted();
     this.appendedMs = scope.monotonicMs;
+    scope.context.destination.appendedMs = sentMs;
     timeline.useRecord(number, recordDigest(primitives, record), content);
   }
 

@@ -14,6 +14,7 @@ import {
 } from "../../formats/backup/names.ts";
 import type { GroupBackup } from "../../replica/api/backup-api.ts";
 import { readTimelineRow } from "../timeline-row.ts";
+import { freshMsMax, hasShortWait } from "./author.ts";
 import { Bases } from "./bases.ts";
 import { Chain, noteInRow } from "./chain.ts";
 import { type BackupContext, firstError, Scope } from "./context.ts";
@@ -21,6 +22,7 @@ import { LogRetention } from "./log-retention.ts";
 import { Maintenance } from "./maintenance.ts";
 import { Shipper } from "./shipper.ts";
 import { probe } from "./start.ts";
+import { giveWayTo } from "./successor.ts";
 import { Timeline } from "./timeline.ts";
 import { lost, matchTimeline, type TimelineMatch } from "./timeline-match.ts";
 import { isUnreadable, type ReadRecord, readRecord } from "./writer-epochs.ts";
@@ -169,6 +171,7 @@ export class LeaderBackup {
     const { replica, group, destination } = this.context;
     const { node, place } = replica;
     let match: TimelineMatch = await scope.abortable(matchTimeline(replica, scope.reader, group));
+    if (match.kind === "diverged") await this.stopIfOutdated(match);
     if (match.kind === "continue")
       try {
         return await this.resume(scope, match.head);
@@ -190,6 +193,26 @@ export class LeaderBackup {
     const isAsked = node.options.backupNewTimeline === true && destination.timelines === 1;
     if (!isAsked) node.alarm("backup-new-timeline", reason);
     return timeline;
+  }
+
+  /**
+   * Applies the startup checks to a running node, which may have been paused, or have started while
+   * the destination was down.
+   * @throws the reason if this data must not be served, nor get a timeline of its own.
+   */
+  private async stopIfOutdated(match: TimelineMatch & { kind: "diverged" }): Promise<void> {
+    const { replica, destination } = this.context;
+    const { node } = replica;
+    const { reason, successor, aheadAtMs = Infinity } = match;
+    const { monotonicMs } = this.scope;
+    const isFirst = destination.timelines === 0;
+    if (isFirst && node.options.backupNewTimeline === true) return;
+    // This node was still writing while the recovery waited, so that was the recovery of a clone.
+    const wasLive = monotonicMs - destination.appendedMs < freshMsMax && !hasShortWait(node);
+    if (successor !== undefined && !wasLive) throw (await giveWayTo(replica, successor)) ?? reason;
+    // A record from after the start may be a clone's, which must not stop its original.
+    const startMs = node.clock.nowMs() - (monotonicMs - node.startedMs);
+    if (node.cluster === null && isFirst && aheadAtMs < startMs) throw replica.applier.halt(reason);
   }
 
   /** The origin for a timeline that replaces the group's current one, if there is one. */

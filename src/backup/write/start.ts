@@ -6,6 +6,7 @@
  */
 import { isAbsolute, relative } from "node:path";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { Author } from "../../formats/backup/content.ts";
 import {
   appendOnly,
   checkCreateOnce,
@@ -17,9 +18,12 @@ import type { NodeOptions } from "../../replica/api/api.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 import { headNumberOf } from "../read/listing.ts";
+import { readTimelineRow } from "../timeline-row.ts";
 import { type OtherWriter, otherWriter } from "./author.ts";
 import { pollMs, watchMs } from "./old-timelines.ts";
+import { giveWayTo, successorIn } from "./successor.ts";
 import { matchTimeline, otherTimelines } from "./timeline-match.ts";
+import { isUnreadable, readHead } from "./writer-epochs.ts";
 
 export const answerMsMax = 5000;
 
@@ -146,6 +150,36 @@ export async function requireCurrentSoleVoter(replica: BackupReplica): Promise<v
     const match = await matchTimeline(replica, reader, groupOf(node));
     if (match.kind === "diverged" && match.reason.code === "BACKUP_AHEAD") throw match.reason;
   });
+}
+
+/**
+ * For a member that has caught up with its group, and has not admitted clients yet.
+ * @throws MACHINE_SUPERSEDED; LOG_LOST, after which the node waits; DESTINATION_*.
+ */
+export async function requireNoSuccessor(replica: BackupReplica): Promise<void> {
+  const { node } = replica;
+  if (node.destination === null || node.options.backupNewTimeline === true) return;
+  const { machine, state } = replica;
+  while (machine.midEntry && state.fault === null) {
+    if (node.stopping()) throw new StrongroomError("NODE_STOPPING");
+    await node.scheduler.delay(1);
+  }
+  // A halted node serves nothing.
+  const row = state.fault === null ? readTimelineRow(replica) : "none";
+  if (typeof row === "string") return;
+  let successor: Author | null = null;
+  await check(node, async (objects, signal) => {
+    const reader = { objects, signal, primitives: node.primitives, keks: node.kekSet.keks };
+    const name = { group: groupOf(node), timeline: row.timeline };
+    const head = await readHead(reader, name).catch((error) => {
+      if (!isUnreadable(error)) throw error;
+      return null;
+    });
+    if (head !== null) successor = await successorIn(replica, reader, head);
+  });
+  const reason = successor === null ? null : await giveWayTo(replica, successor);
+  if (reason === null) return;
+  throw reason.code === "MACHINE_SUPERSEDED" ? reason : new StrongroomError("LOG_LOST");
 }
 
 /** For a cluster member, which may become the writer at any time. @throws DESTINATION_*. */

@@ -6,11 +6,13 @@
 import type { LogIndex } from "../../base/brand.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { Author } from "../../formats/backup/content.ts";
 import { entryHeaderIn } from "../../formats/codec/log-entry.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 import { timelinesOf } from "../read/listing.ts";
 import { readTimelineRow } from "../timeline-row.ts";
 import { originalOfClone, otherWriter } from "./author.ts";
+import { successorIn } from "./successor.ts";
 import { isUnreadable, type Reader, type ReadRecord, readHead } from "./writer-epochs.ts";
 
 export type TimelineMatch =
@@ -18,10 +20,20 @@ export type TimelineMatch =
   /** @param timeline - Null if the row does not specify one yet. */
   | { readonly kind: "begin"; readonly timeline: string | null }
   /** BACKUP_AHEAD or BACKUP_TIMELINE_LOST. Only a new timeline is possible. */
-  | { readonly kind: "diverged"; readonly reason: StrongroomError };
+  | {
+      readonly kind: "diverged";
+      readonly reason: StrongroomError;
+      /** The time of the head, if that record is authentic and this data lacks its history. */
+      readonly aheadAtMs?: number;
+      /** See `successorIn`. */
+      readonly successor?: Author;
+    };
 
-const ahead = (detail: string): TimelineMatch => {
-  return { kind: "diverged", reason: new StrongroomError("BACKUP_AHEAD", detail) };
+const ahead = (
+  detail: string,
+  proof?: { aheadAtMs: number } | { successor: Author },
+): TimelineMatch => {
+  return { kind: "diverged", reason: new StrongroomError("BACKUP_AHEAD", detail), ...proof };
 };
 
 export const lost = (detail: string): TimelineMatch => {
@@ -58,14 +70,16 @@ async function compare(replica: BackupReplica, head: ReadRecord): Promise<Timeli
   const writerEpoch = typeof row === "string" ? 0 : row.writerEpoch;
   const name = `timeline ${header.timeline}`;
   const { lastIndex, usedWriterEpoch, logDigest } = content;
+  const proof = { aheadAtMs: content.timeMs };
   if (!equalBytes(header.database, replica.place.cluster))
     return ahead(`${name} belongs to another database`);
   if (lastIndex > replica.log.last)
-    return ahead(`${name} has entry ${lastIndex}, but the log ends at ${replica.log.last}`);
-  if (usedWriterEpoch > writerEpoch) return ahead(`another copy of the data has continued ${name}`);
+    return ahead(`${name} has entry ${lastIndex}, but the log ends at ${replica.log.last}`, proof);
+  if (usedWriterEpoch > writerEpoch)
+    return ahead(`another copy of the data has continued ${name}`, proof);
   const digest = await digestAt(replica, lastIndex);
   if (digest !== null && !equalBytes(digest, logDigest))
-    return ahead(`${name} has different entries up to ${lastIndex}`);
+    return ahead(`${name} has different entries up to ${lastIndex}`, proof);
   if (header.writerEpoch < writerEpoch)
     return lost(`${name} ends before its record ${writerEpoch}`);
   return { kind: "continue", head };
@@ -89,6 +103,8 @@ export async function matchTimeline(replica: BackupReplica, reader: Reader, grou
     const other = await otherWriter(replica, reader, head);
     if (other !== null) return ahead(other.about);
   }
+  const successor = head === null ? null : await successorIn(replica, reader, head);
+  if (successor !== null) return ahead("a recovery has continued the timeline", { successor });
   const original = head === null ? null : await originalOfClone(replica, reader, head);
   if (original !== null) return ahead(original);
   if (head !== null) return compare(replica, head);

@@ -96,6 +96,7 @@ export class BackupWriter implements GroupBackup {
       isChecked: false,
       sharesVolume: false,
       leftMs: -Infinity,
+      appendedMs: -Infinity,
       timelines: 0,
       isFinal: false,
     };

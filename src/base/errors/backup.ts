@@ -47,6 +47,14 @@ export const backupErrors = {
       "keep the data directories and etcd: the next leader, or this node after its next start, " +
       "will upload the rest",
   },
+  BACKUP_SUPERSEDED: {
+    retryable: false,
+    what: "this group has been recovered in another etcd, so its log in this etcd has been stopped",
+    kept: "the nodes keep their data, but the recovered group lacks any later writes",
+    todo:
+      "start these nodes with the etcd of the recovered group; if that group was only a copy, " +
+      "stop it and run `strongroom cluster recover --ignore-backup` here",
+  },
   BACKUP_TIMELINE_LOST: {
     retryable: false,
     what: "the destination has lost the newest part of this database's timeline",

@@ -74,9 +74,9 @@ export const controlErrors = {
     what: "the data directory held a database, but its store, log and keys are gone",
     kept: "no new database was created, and the remaining files were not changed",
     todo:
-      "mount the missing disk, or restore the data from a backup; to start over, delete the " +
-      "whole directory, or, if it is a mount point, empty it and run `strongroom forget " +
-      "--data-dir DIR`",
+      "mount the missing volume; if it is lost, restore a backup, or on a machine of a cluster " +
+      "run `strongroom cluster join --replace`; to start over with an empty database, empty the " +
+      "directory and run `strongroom forget --data-dir DIR`",
   },
   DATA_DIR_ROLLED_BACK: {
     retryable: false,

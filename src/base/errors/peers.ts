@@ -38,6 +38,12 @@ export const peerErrors = {
     kept: "all acknowledged writes are durable",
     todo: "send clients to another node, and run `strongroom cluster doctor`",
   },
+  CLUSTER_LEADER_UNREACHABLE: {
+    retryable: true,
+    what: "the leader's followers are running, but none of them can reach it",
+    kept: "all acknowledged writes are durable, and the leader is handing over",
+    todo: "check this node's --announce and --peer-port, and the firewalls in front of that port",
+  },
   CLUSTER_NOT_JOINED: {
     retryable: true,
     what: "the node has not caught up with its group yet",

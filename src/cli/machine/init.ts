@@ -10,7 +10,9 @@ import { firstGeneration, type KeyringFileDocument } from "../../control/documen
 import { checkFlag } from "../../control/guards.ts";
 import { readKeyringFile } from "../../control/keeper.ts";
 import { hasOwnLog, isMember, refuseUnfinished } from "../../node/directory-kind.ts";
+import { requireNeverUsed } from "../../node/known-database.ts";
 import { foreignNames, holdsData } from "../../replica/api/data-directory.ts";
+import { isDisposable } from "../context.ts";
 import { defaultKeyFile } from "../key-file.ts";
 import { newKeyAdvice } from "../serve/banner.ts";
 import { lockForReading } from "../verify/lock.ts";
@@ -60,7 +62,7 @@ export async function keksOfData({ keys, cluster }: KeyringFileDocument, keks: r
   return keks.filter(({ id }) => used.includes(id));
 }
 
-/** @throws INIT_REFUSED, ENCRYPTION_*, KEK_*, and the errors of `inspectData`. */
+/** @throws INIT_REFUSED, DATA_DIR_EMPTIED, ENCRYPTION_*, KEK_*, and those of `inspectData`. */
 export async function beginInit(host: Host): Promise<void> {
   const { context, settings, request } = host;
   const { "data-dir": dataDir, "state-dir": stateDir } = settings;
@@ -71,10 +73,12 @@ export async function beginInit(host: Host): Promise<void> {
   }
   if (host.folders.length > 0)
     throw new StrongroomError("INIT_REFUSED", `${host.etcdDir} has the files of an earlier etcd`);
-  if (data !== null) checkFlag("on", data);
+  const places = { dataDir, stateDir, isDisposable: isDisposable(context, dataDir) };
+  if (data === null) requireNeverUsed(context.disk, places);
+  else checkFlag("on", data);
   await requireListeners(host);
   if (request.options.defaultKeyFile === true && settings.kek.length === 0) {
-    const key = defaultKeyFile(context, { dataDir, stateDir });
+    const key = defaultKeyFile(context, places);
     if (key.made) for (const line of newKeyAdvice(key.path)) context.out(line);
   }
   const { secret, ...authority } = await host.withKeks(async ({ keks }) =>

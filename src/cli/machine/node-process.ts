@@ -12,7 +12,7 @@ import { withTlsFiles } from "./etcd-process.ts";
 import type { Host } from "./host.ts";
 import { Link, type NodeCalls, type SupervisorCalls } from "./link.ts";
 
-const endsMachine = /^(KEK_REVOKED|BACKUP_AHEAD)$/;
+const endsMachine = /^(KEK_REVOKED|BACKUP_AHEAD|MACHINE_SUPERSEDED)$/;
 /** The operator who has just started the machine is waiting to hear of these. */
 const ofSettings = /^(KEK|CONFIG|ENCRYPTION|ACL_FILE|SERVER|JOIN|DATA_DIR_OF)_|_TLS_|_LISTEN_/;
 
@@ -60,6 +60,8 @@ export class NodeProcess {
     if (this.status === 0) return true;
     this.isReady = false;
     const error = failures.at(0);
+    // The backup, which has revealed this, may be unreachable at the next start.
+    if (error?.code === "MACHINE_SUPERSEDED") host.update({ state: "superseded" });
     if (error !== undefined && this.isFinal(error)) throw error;
     const facts = { status: this.status ?? child.signalCode, reason: error?.explain() };
     if (!processes.stopping) host.logger.error(facts, "the node has ended; starting it again");

@@ -49,6 +49,7 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   "kek-wraps-missing": "a configured KEK cannot open all data keys",
   "member-file-failed": "the member file could not be updated; the node will retry",
   "keyring-not-published": "new nodes cannot join the cluster with the newest keys yet",
+  "leader-unreachable": "no follower can reach this node, so it is handing over leadership",
   "leadership-failed": "the node could not take over, and is leaving leadership to another node",
   "left-behind": "the node has fallen too far behind, and is copying the data from another node",
   "life-refused": "etcd contains a liveness record that is not authentic; the node ignores it",
@@ -84,6 +85,7 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   "sidecar-rebuilt": "rebuilt encryption/keys.json from the store and the log",
   "snapshot-received": "received a snapshot from another node",
   "snapshot-waits": "the node needs a snapshot, but no other node can send one right now",
+  superseded: "the backup shows that the cluster was recovered elsewhere; this one stops serving",
   "users-differ": "the groups have different ACL users",
   "work-crashed": "the node has restarted after a crash outside of a log entry; its data is safe",
 };

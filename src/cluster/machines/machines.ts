@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from "node:util";
 import { splitAddress } from "../../base/address.ts";
 import { assert } from "../../base/assert.ts";
 import type { KeyId } from "../../base/brand.ts";
-import { StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { retry } from "../../base/retry.ts";
 import { activeKey, type KeyringFileDocument } from "../../control/document.ts";
 import { askPositions } from "../../replica/api/ask-positions.ts";
@@ -18,6 +18,7 @@ import type {
   Machines,
   MemberFile,
 } from "../../replica/api/machine-api.ts";
+import { definePeerCall } from "../../replica/api/peer-call.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { statusCall } from "../../replica/status.ts";
 import {
@@ -35,6 +36,18 @@ import { encodeToken } from "./token.ts";
 /** Longer than the lock of a change that has failed. */
 const removalRetries = { backoff: 500, deadlineMs: 25_000 };
 const statusMsMax = 2000;
+
+/** @returns false if the called node cannot reach the member with this incarnation. */
+export const callBackCall = definePeerCall(
+  "call-back",
+  { idempotent: true, timeoutMs: statusMsMax + 500 },
+  async ({ cluster, node }: Replica, incarnation: string): Promise<boolean> => {
+    const member = cluster?.members.find((one) => one.incarnation === incarnation);
+    if (member === undefined) throw new StrongroomError("PEER_BEHIND");
+    const ask = () => node.peers.atNode(member, statusCall);
+    return !((await inTime(ask, node.scheduler, statusMsMax)) instanceof Error);
+  },
+);
 
 /** Finds a machine by its node's id, its address, or a host that it does not share. */
 export function findMachine<T extends Pick<MachineStatus, "address" | "nodeId">>(
@@ -128,6 +141,20 @@ export class NodeMachines implements Machines {
     });
   }
 
+  /** A node always reaches itself, so only the others can tell whether its peer port is open. */
+  private async isUnreachable(): Promise<boolean> {
+    const ask = (member: Member) =>
+      this.replica.node.peers
+        .atNode(member, callBackCall, this.log.self.incarnation)
+        .catch((error) => {
+          // That node is reported itself, or has version 1.0.0-rc.2, which does not serve the call.
+          if (!isStrongroomError(error)) throw error;
+          return null;
+        });
+    const replies = await Promise.all(liveOthers(this.log).map(ask));
+    return replies.includes(false) && !replies.includes(true);
+  }
+
   /** Needs no majority. @param members - All nodes, even if their liveness records have expired. */
   async report(
     storage: Promise<StorageReport>,
@@ -140,11 +167,20 @@ export class NodeMachines implements Machines {
       const status = await inTime(() => peers.atNode(member, statusCall), scheduler, statusMsMax);
       if (status instanceof Error) return [];
       const { nodeId, state, writesRefused, appliedIndex, cluster } = status;
-      const isWell = state === "serving" && !writesRefused && !cluster?.incapable;
+      // A full log cuts all nodes off, and is reported as such.
+      const isCutOff = Boolean(cluster?.cutOff) && !this.log.space.isFull;
+      const isWell = state === "serving" && !writesRefused && !cluster?.incapable && !isCutOff;
       return [{ address: member.peerAddress, nodeId, isReady: isWell && appliedIndex >= indexMin }];
     };
-    const [examined, nodes] = await Promise.all([storage, Promise.all(members.map(ask))]);
-    return reportMachines(file, examined, nodes.flat());
+    const asked = Promise.all(members.map(ask));
+    const [examined, nodes, isHidden] = await Promise.all([storage, asked, this.isUnreachable()]);
+    const reached = nodes
+      .flat()
+      .filter(({ nodeId }) => !isHidden || nodeId !== this.log.self.nodeId);
+    // A node answers only once it has opened its store, and not while it is computing.
+    const running = members.filter(({ alive, index, isBusy }) => alive && index && !isBusy);
+    const addresses = [this.log.self, ...running].map(({ peerAddress }) => peerAddress);
+    return reportMachines(file, examined, reached, addresses);
   }
 
   token(): string {

@@ -37,10 +37,12 @@ function conditionOf({ isVoter, responds, votes, node }: Observed): MachineCondi
   return node.isReady ? "up" : "node not ready";
 }
 
+/** @param running - The addresses of the nodes that should respond, according to etcd. */
 export function reportMachines(
   { voters, learners, nodes: known }: Pick<MemberFile, "voters" | "learners" | "nodes">,
   { endpoints, alarms }: Pick<StorageReport, "endpoints" | "alarms">,
   nodes: readonly RespondingNode[],
+  running: readonly string[] = [],
 ): MachineReport {
   const all = [...voters, ...learners].map((address) => {
     const member = endpoints.find(({ endpoint }) => endpoint === clientUrlOf(address));
@@ -59,6 +61,9 @@ export function reportMachines(
   }));
   const hasMajority = all.some(({ votes }) => votes);
   const ofLog = alarms.length > 0 ? "its log is refusing writes" : "";
-  const problem = hasMajority ? (failoverProblem(all) ?? ofLog) : "it has no majority";
+  // Unlike a node that is down, such a node can win an election, and then serves no other node.
+  const hidden = all.find((one) => one.isVoter && !one.node && running.includes(one.address));
+  const ofNode = hidden && `the node at ${hidden.address} is running, but cannot be reached`;
+  const problem = hasMajority ? (failoverProblem(all) ?? ofNode ?? ofLog) : "it has no majority";
   return { machines, hasMajority, failoverProblem: problem };
 }

@@ -9,7 +9,7 @@ import { LocalPeers } from "../../node/testing/local-peers.ts";
 import { nodePrimitives } from "../../platform/crypto/node.ts";
 import { systemScheduler } from "../../platform/process/scheduler.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
-import { until } from "../../platform/testing/wait.ts";
+import { pause, until } from "../../platform/testing/wait.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
 import type { RecoveryProgress } from "../../replica/api/recovery-api.ts";
 import type { Replica } from "../../replica/replica.ts";
@@ -61,6 +61,24 @@ export class TestCluster {
       { ...timedFlushes, nodeId: name, founders: 1, recoveryWaitMs: 0, ...options },
       { cluster, ...deps },
     );
+  }
+
+  /** `NodeDeps.cluster` for a node that receives each entry after `index` with a delay. */
+  slowParts(name: string, index: number): NonNullable<NodeDeps["cluster"]> {
+    const root = this.connect(name);
+    const openLog = root.openLog.bind(root);
+    root.openLog = async (...all) => {
+      const log = await openLog(...all);
+      const follow = log.follow.bind(log);
+      log.follow = async function* (from, to) {
+        for await (const entry of follow(from, to)) {
+          if (entry.index > index) await pause(300);
+          yield entry;
+        }
+      };
+      return log;
+    };
+    return { root, peers: this.peers.at(name), peerAddress: name, clientAddress: `${name}:6379` };
   }
 
   /** The connection of a new process to the shared storage. */

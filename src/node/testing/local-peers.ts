@@ -18,6 +18,8 @@ export class LocalPeers {
   private readonly ports: Required<RetryPorts>;
   /** The addresses that are cut off. Replies that are in flight are lost as well. */
   readonly unreachable = new Set<string>();
+  /** The addresses whose port is filtered. Those nodes can still call the others. */
+  readonly filtered = new Set<string>();
 
   constructor(ports: Required<RetryPorts> = { clock: systemClock, scheduler: systemScheduler }) {
     this.ports = ports;
@@ -36,7 +38,8 @@ export class LocalPeers {
   }
 
   private requireLink(from: string, to: PeerAddress): void {
-    if (this.unreachable.has(from) || this.unreachable.has(to.peerAddress))
+    const { unreachable, filtered } = this;
+    if (unreachable.has(from) || unreachable.has(to.peerAddress) || filtered.has(to.peerAddress))
       throw new StrongroomError("PEER_UNREACHABLE");
   }
 

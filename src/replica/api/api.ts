@@ -17,6 +17,10 @@ export interface NodeOptions extends BucketOptions {
   readonly dataDir: string;
   /** Directory that records which database `dataDir` holds. Default: `~/.strongroom`. */
   readonly stateDir?: string;
+  /** True if a new database may replace the recorded one once `dataDir` has been deleted. */
+  readonly isDisposable?: boolean;
+  /** The TCP ports for clients, by which a copy that runs beside its original is recognized. */
+  readonly clientPorts?: readonly number[];
   /** KEK specs, `file:PATH` or `env:NAME`. Every KEK in the list wraps every new DEK. */
   readonly keks: readonly string[];
   readonly encryption: Encryption;

@@ -104,6 +104,8 @@ function failAtNode(error: unknown, member: Member | null): never {
 export class Peers {
   /** Null for a node without a cluster. */
   readonly network: PeerNetwork | null;
+  /** The number of calls that have arrived from other nodes. */
+  received = 0;
   private readonly ports: RetryPorts;
   /** Keyed by call name. */
   private readonly served = new Map<string, { call: Call<never, unknown>; context: unknown }>();
@@ -287,6 +289,7 @@ export class Peers {
   }
 
   private readonly answer = async (bytes: Buffer, signal: AbortSignal): Promise<Buffer> => {
+    this.received++;
     const message = decodeMessage(bytes) as RequestMessage;
     const reply = (content: ReplyMessage): Buffer => encodeMessage(content);
     if (message.toLeader && !this.leads()) return reply({ declined: "not-leader" });

@@ -50,6 +50,7 @@ export const alarmEvents = [
   "kek-wraps-missing",
   "keyring-not-published",
   "member-file-failed",
+  "leader-unreachable",
   "leadership-failed",
   "left-behind",
   "life-refused",
@@ -79,6 +80,7 @@ export const alarmEvents = [
   "sidecar-rebuilt",
   "snapshot-received",
   "snapshot-waits",
+  "superseded",
   "users-differ",
   "work-crashed",
 ] as const;
@@ -87,6 +89,7 @@ export const alarmEvents = [
 const audited: Readonly<Record<string, Pick<AuditEvent, "event" | "what">>> = {
   halted: { event: "node", what: "halt" },
   locked: { event: "node", what: "lock" },
+  superseded: { event: "node", what: "halt" },
   "rotation-failed": { event: "keys", what: "rotate" },
   "sidecar-rebuilt": { event: "keys", what: "rebuild-sidecar" },
 };

@@ -77,6 +77,10 @@ const eventAlarms: Readonly<Record<string, readonly [Area, ...Row]>> = {
     "find its user and command in the node's log, and see docs/operations/failed-entries.md",
   ],
   "flush-failed": ["service", false, "a flush to the store failed", "check the disk"],
+  "leader-unreachable": [
+    ...(["service", false, "the node has handed over because no follower could reach it"] as const),
+    "check its peer port and the firewalls",
+  ],
   "lock-soon": [
     ...(["encryption", true, "no KEK can unwrap the data keys, so the node will stop"] as const),
     "repair a KEK before --lock-without-kek expires",

@@ -1,0 +1,126 @@
+// Goal: data that its backup proves to be outdated is not served, whether the node is starting or
+// running. Neither a copy nor the destination can stop a live database.
+// Method: whole nodes in two shared logs, each with its own connection to one object store.
+// @module-tag virtual-time
+import { expect, onTestFinished, test } from "vitest";
+import { closeAll, recover, TestCluster, untilWaiting } from "../../cluster/testing/nodes.ts";
+import type { TestNode } from "../../node/testing/harness.ts";
+import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
+import { pause, until } from "../../platform/testing/wait.ts";
+import type { NodeOptions } from "../../replica/api/api.ts";
+import { timelinesIn } from "./testing/examine.ts";
+import { backupDeps, backupOptions, caughtUp, eventsOf, openWithBackup } from "./testing/rig.ts";
+
+/** A group of two whose node `c` has stopped, and can be recovered in another etcd. */
+async function group(options: Partial<NodeOptions> = {}) {
+  const destination = new MemoryObjects();
+  const cluster = new TestCluster();
+  const started: TestNode[] = [];
+  onTestFinished(() => closeAll(started));
+  const start = async (name: string, at = cluster, objects = destination, more = options) => {
+    started.push(await at.start(name, { ...backupOptions, ...more }, backupDeps(objects)));
+    return started.at(-1) as TestNode;
+  };
+  const a = await start("a");
+  const b = await start("b");
+  const c = await start("c");
+  await a.run("set", "k", "1");
+  await caughtUp(a);
+  await until(() => c.node.status().appliedIndex === a.node.status().appliedIndex);
+  await c.node.close();
+  const recoverElsewhere = async (): Promise<TestNode> => {
+    const elsewhere = new TestCluster();
+    elsewhere.disks.set("c", (cluster.disks.get("c") as MemoryDisk).fork({ kind: "kept" }));
+    const survivor = await start("c", elsewhere, new MemoryObjects(destination.objects), {});
+    await recover(survivor, {});
+    await survivor.node.joined;
+    await survivor.run("set", "k", "recovered");
+    await caughtUp(survivor);
+    return survivor;
+  };
+  return { destination, cluster, a, b, start, recoverElsewhere };
+}
+
+test("successor: a group that returns after a recovery never serves again", async () => {
+  const { destination, cluster, a, b, start, recoverElsewhere } = await group();
+  await cluster.kill(b);
+  destination.fault = () => "down";
+  await cluster.kill(a);
+  destination.fault = () => null;
+  await (await recoverElsewhere()).node.close();
+  const returned = await start("a");
+  expect([returned.node.status().state, eventsOf(returned)[0]]).toEqual(["waiting", "superseded"]);
+  destination.fault = () => "down";
+  await untilWaiting([await start("b")], "LOG_LOST");
+  expect(timelinesIn(destination.objects)).toHaveLength(1);
+});
+
+test("successor: a running group stops as soon as it reaches the backup again", async () => {
+  const { destination, a, b, recoverElsewhere } = await group({ recoveryWaitMs: 33_000 });
+  destination.fault = () => "down";
+  await pause(16_000);
+  const survivor = await recoverElsewhere();
+  destination.fault = () => null;
+  await untilWaiting([a, b], "LOG_LOST");
+  expect(a.alarms.join()).toContain("BACKUP_SUPERSEDED");
+  expect(await a.run("set", "k", "lost")).toMatch(/^-/);
+  expect([timelinesIn(destination.objects).length, eventsOf(survivor)]).toEqual([
+    1,
+    ["recovery-needed", "log-continued"],
+  ]);
+});
+
+test("successor: a clone that takes the timeline of a live group does not stop it", async () => {
+  const { a, recoverElsewhere } = await group({ recoveryWaitMs: 33_000 });
+  await recoverElsewhere();
+  await a.run("set", "k", "2");
+  await until(() => eventsOf(a).includes("backup-new-timeline"));
+  await caughtUp(a);
+  expect(await a.run("set", "k", "3")).toBe("+OK\r\n");
+  expect(eventsOf(a)).not.toContain("superseded");
+});
+
+test("successor: records that are not authentic stop nobody", async () => {
+  const { destination, a, start, recoverElsewhere } = await group();
+  destination.fault = () => "down";
+  const before = new Set(destination.objects.keys());
+  await (await recoverElsewhere()).node.close();
+  for (const [name, bytes] of destination.objects)
+    if (!before.has(name) && name.includes("/log/")) bytes[bytes.length - 1] ^= 1;
+  destination.fault = () => null;
+  expect((await start("c")).node.status().state).toBe("serving");
+  await until(() => eventsOf(a).includes("backup-new-timeline"));
+  expect(await a.run("set", "k", "2")).toBe("+OK\r\n");
+});
+
+test("successor: a node that has missed a recovery in its own etcd follows it", async () => {
+  const { cluster, a, b, start } = await group();
+  await cluster.storage.connect().recovery.close();
+  await recover(a, { nodes: 2 });
+  await until(() => [a, b].some(({ node }) => node.cluster?.leads));
+  await caughtUp(a.node.cluster?.leads ? a : b);
+  const late = await start("c");
+  expect([late.node.status().state, eventsOf(late).includes("superseded")]).toEqual([
+    "serving",
+    false,
+  ]);
+});
+
+test("old copy: a single node that started without its backup halts once it sees it", async () => {
+  const destination = new MemoryObjects();
+  const disk = new MemoryDisk();
+  await (await openWithBackup(disk, destination)).node.close();
+  const old = disk.fork({ kind: "kept" });
+  const newer = await openWithBackup(disk, destination);
+  await newer.run("set", "k", "newer");
+  await newer.node.close();
+  await pause(1000);
+  destination.fault = () => "down";
+  const { node, run } = await openWithBackup(old, destination);
+  destination.fault = () => null;
+  await until(() => node.status().state === "halted");
+  expect(await run("get", "k")).toContain("BACKUP_AHEAD");
+  await pause(3000);
+  expect(timelinesIn(destination.objects)).toHaveLength(1);
+});
