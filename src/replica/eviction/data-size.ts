@@ -16,8 +16,8 @@ import type { Store } from "../../storage/store/store.ts";
 const recordBytes = sealedPutOverhead + rootHeaderBytes + indexedRecordBytes;
 
 /**
- * Looking up an entry's old record requires a keyed hash, which is slow. If there are more unflushed
- * entries than this, a sample shows how many stored bytes they replace.
+ * Looking up an entry's old record requires a keyed hash, which is slow. If there are more
+ * unflushed entries than this, a sample shows how many stored bytes they replace.
  */
 const samplesMax = { estimate: 4096, measure: 32_768 } as const;
 const goldenStep = (Math.sqrt(5) - 1) / 2;

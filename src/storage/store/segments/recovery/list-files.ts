@@ -15,7 +15,6 @@ import {
   segmentKind,
   segmentPath,
 } from "../format/file-names.ts";
-import type { SegmentStoreOptions } from "../options.ts";
 import type { StoreState } from "../state/store-state.ts";
 
 export interface StoreFile {
@@ -75,7 +74,7 @@ function keyOf(disk: Disk, path: string, kind: FileName["kind"]): number | null 
  * closed, and the manifest must not change until this has finished.
  */
 export async function linkStoreFiles(
-  { disk, directory, scheduler }: Pick<SegmentStoreOptions, "disk" | "directory" | "scheduler">,
+  { disk, directory, scheduler }: { disk: Disk; directory: string; scheduler: Scheduler },
   { segments }: Pick<StoreState, "segments">,
   to: string,
 ): Promise<void> {
