@@ -11,6 +11,8 @@ import { shortStringBytesMax } from "../state/keyspace/pages/chunks.ts";
 import { defaultPolicy } from "../state/keyspace/resident/access.ts";
 import { Compactor } from "../storage/store/segments/compaction/compactor.ts";
 import { SegmentStore } from "../storage/store/segments/store.ts";
+import type { NodeOptions } from "./api/api.ts";
+import { WritePreloader } from "./prepare/preload.ts";
 
 const slotsMax = 2000;
 const keysMax = 1600;
@@ -20,8 +22,8 @@ const full = /^-OOM \[NODE_INDEX_FULL\]/;
 const addsKeys = "for i=1,20 do redis.call('set',redis.call('incr','a0'),1) end";
 const batchKeys = 40;
 
-async function start(disk = new MemoryDisk()): Promise<TestNode> {
-  const opened = await openTestNode(disk, { ...small, ...timedFlushes });
+async function start(disk = new MemoryDisk(), more: Partial<NodeOptions> = {}): Promise<TestNode> {
+  const opened = await openTestNode(disk, { ...small, ...timedFlushes, ...more });
   onTestFinished(() => opened.node.close());
   return opened;
 }
@@ -176,6 +178,7 @@ test("index budget: large values can be overwritten when they may no longer grow
   for (const [name, ...args] of [...overwrites, ...drains])
     expect(await run(name, ...args), name).not.toMatch(/^-/);
   expect(await exec(...overwrites)).toMatch(/^\*7/);
+  expect(await run("xgroup", "create", "stream", "group", "0")).toMatch(/^-BUSYGROUP/);
   for (const [name, ...args] of [
     ["hset", "hash", member, "1", "new", "1"],
     ["hset", "hash", "long", "w".repeat(9000)],
@@ -197,6 +200,79 @@ test("index budget: without a free slot, large values can only shrink", async ()
   expect(await run("hpersist", "hash", "fields", "1", member)).toBe("*1\r\n:-1\r\n");
   expect(await run("expire", "hash", "100")).toBe(":1\r\n");
   expect(await run("hdel", "hash", member)).toBe(":1\r\n");
+});
+
+/** Runs the commands, and then creates the keys 1, 2, ... until the index has `records`. */
+async function filledTo(records: number, opened: TestNode, ...commands: string[][]) {
+  await opened.exec(...commands);
+  await opened.node.engine.checkpoint();
+  const count = `${records - usage(opened).records}`;
+  await opened.run("eval", "for i=1,ARGV[1] do redis.call('set',i,1) end", "0", count);
+  await opened.node.engine.checkpoint();
+  return opened;
+}
+
+test.for([1850, slotsMax])(
+  "index budget: at %i records, small values get no pages from many short writes",
+  async (records) => {
+    const opened = await filledTo(
+      records,
+      await start(),
+      ["rpush", "list", "1"],
+      ["json.set", "json", "$", JSON.stringify(Array(200).fill(1))],
+    );
+    const { run, exec, node } = opened;
+    const before = usage(opened).records;
+    const value = "v".repeat(400);
+    const pushes = (key: string): string[][] => Array(40).fill(["rpush", key, value]);
+    expect(await exec(...pushes("list"))).toMatch(/^-EXECABORT.*NODE_INDEX_FULL/);
+    expect(await exec(["del", "1"], ...pushes("1"))).toMatch(/^-EXECABORT.*NODE_INDEX_FULL/);
+    await Promise.all(pushes("list").map(([name, ...args]) => run(name, ...args)));
+    expect(await run("json.set", "json", "$[*]", `"${value}"`)).toMatch(full);
+    await node.engine.checkpoint();
+    expect(usage(opened).records).toBe(before);
+  },
+);
+
+test("index budget: a collection counts as large before its pages are flushed", async () => {
+  const opened = await start(new MemoryDisk(), { flushIntervalMs: Infinity, flushBytes: 1 << 20 });
+  const { run } = await filledTo(1850, opened, ["rpush", "list", "1"]);
+  const script = "for i=1,20 do redis.call('rpush','list',ARGV[1]) end";
+  await run("eval", `#!lua flags=allow-oom\n${script}`, "0", "v".repeat(400));
+  expect(await run("rpush", "list", "new")).toMatch(full);
+});
+
+test("index budget: without a free slot, small values can be read and overwritten", async () => {
+  const { run, exec } = await filledTo(
+    slotsMax,
+    await start(),
+    ["geoadd", "geo", "1", "1", "here"],
+    ["hset", "hash", "f", "0"],
+    ["json.set", "json", "$", "[1]"],
+  );
+  for (const [name, ...args] of [
+    ["sort", "geo", "alpha"],
+    ["georadius", "geo", "1", "1", "1", "km"],
+    ["setbit", "1", "0", "1"],
+    ["setrange", "2", "0", "x"],
+    ["bitfield", "3", "incrby", "u8", "0", "1"],
+    ["json.set", "json", "$[0]", "2"],
+    ["hset", "hash", "g", "0"],
+  ])
+    expect(await run(name, ...args), name).not.toMatch(/^-/);
+  expect(await exec(...Array(200).fill(["hincrby", "hash", "f", "1"]))).toMatch(/^\*200/);
+  expect(await run("setbit", "1", `${8 * shortStringBytesMax}`, "1")).toMatch(full);
+});
+
+test("index budget: the dry runs of a transaction's writes share one work budget", async () => {
+  const opened = await start(new MemoryDisk(), { workBudget: 50_000_000 });
+  const { exec } = await filledTo(1850, opened, ["rpush", "list", ...Array(5000).fill("1")]);
+  const dryRuns = vi.spyOn(WritePreloader.prototype, "growsValue");
+  onTestFinished(() => dryRuns.mockRestore());
+  const searches = Array(3000).fill(["linsert", "list", "before", "absent", "1"]);
+  expect(await exec(...searches)).toMatch(/^-EXECABORT.*REQUEST_TOO_LONG/);
+  expect(dryRuns.mock.calls.length).toBeLessThan(searches.length);
+  expect(await exec(searches[0])).toBe("*1\r\n:-1\r\n");
 });
 
 test.for(["allkeys-lru", "allkeys-random"])(

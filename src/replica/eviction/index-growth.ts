@@ -11,6 +11,7 @@ import type { CommandSpec } from "../../state/commands/command.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import { shortStringBytesMax } from "../../state/keyspace/pages/chunks.ts";
 import { pageLimits } from "../../state/keyspace/pages/collection.ts";
+import { hasPages } from "../../state/keyspace/resident/resident.ts";
 import type { Store } from "../../storage/store/store.ts";
 
 interface GrowthDeps {
@@ -46,9 +47,10 @@ function writtenKeys(deps: GrowthDeps, spec: CommandSpec, db: number, args: Args
       const isElsewhere = spec.preload.moves === "other-database";
       const id = databases.resident.peek(...name, 0);
       const isNew = isElsewhere || (id <= 0 && !store.has(physical, 0));
-      const bytes =
-        id > 0 ? databases.resident.entries.valueLength(id) : store.lengthOf(physical, 0);
-      return { flags, isNew, hasPages: store.isCollection(physical, 0), bytes };
+      const { entries } = databases.resident;
+      const bytes = id > 0 ? entries.valueLength(id) : store.lengthOf(physical, 0);
+      const isPaged = id > 0 ? hasPages(entries, id) : store.isCollection(physical, 0);
+      return { flags, isNew, hasPages: isPaged, bytes };
     });
 }
 
@@ -65,14 +67,17 @@ export function addsKey(deps: GrowthDeps, spec: CommandSpec, db: number, args: A
 
 /**
  * Like `addsKey`, but also for pages, and for keys that the write does not name.
- * @returns "if-value-grows" for a write to existing values that have pages or may get some.
+ * @param pendingBytes - The size of the writes that will be applied first. Together with them, a
+ *   short write may give a small collection pages.
+ * @returns the size of the value if the answer depends on whether the write makes it grow.
  */
 export function addsSlot(
   deps: GrowthDeps,
   spec: CommandSpec,
   db: number,
   args: Args,
-): boolean | "if-value-grows" {
+  pendingBytes: number,
+): boolean | "small" | "large" {
   if (spec.frees || spec.changesIndexes || spec.preload.moves === "databases") return false;
   if (spec.preload.moves === "other-database") return true;
   if (spec.runsScripts || (spec.keys.first === 0 && !spec.flags.includes("movablekeys")))
@@ -82,15 +87,21 @@ export function addsSlot(
   const { changes, stringEnd } = spec.cost;
   if (!spec.flags.includes("denyoom")) {
     if (written.some(({ flags, isNew }) => isNew && /^OW|insert/.test(flags))) return true;
-    return isCollection && "if-value-grows";
+    return isCollection && "large";
   }
+  // SORT and GEORADIUS without STORE.
+  if (written.length === 0) return false;
   if (changes === "copies" || written.some(({ isNew }) => isNew)) return true;
   const inlineBytesMax = isCollection ? pageLimits.fieldBytesMax : shortStringBytesMax;
-  let isLarge = stringEnd !== undefined;
-  for (let n = 1; n < args.count; n++) isLarge ||= args.length(n) > inlineBytesMax;
-  const mayGetPages = ({ hasPages, bytes }: WrittenKey): boolean =>
-    hasPages
-      ? changes !== "replaces"
-      : isCollection && bytes + args.totalBytes > smallCollectionBytes;
-  return isLarge || written.some(mayGetPages) ? "if-value-grows" : false;
+  for (let n = 1; n < args.count; n++) if (args.length(n) > inlineBytesMax) return "large";
+  if (changes === "replaces") return false;
+  if (written.some(({ hasPages }) => hasPages)) return "large";
+  const exceeds = (bytesMax: number): boolean =>
+    written.some(({ bytes }) => bytes + args.totalBytes > bytesMax);
+  if (stringEnd !== undefined)
+    return exceeds(shortStringBytesMax - pendingBytes) ? "large" : "small";
+  // One path can match many places in a document.
+  if (!isCollection) return spec.group === "json" && "small";
+  if (exceeds(smallCollectionBytes)) return "large";
+  return exceeds(smallCollectionBytes - pendingBytes) && "small";
 }

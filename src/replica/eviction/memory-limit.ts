@@ -53,6 +53,8 @@ const deadShareMax = 0.05;
  */
 const stuckMs = 3000;
 
+type Spent = { units: number };
+
 /** See `IndexBudget`. */
 interface IndexRoom extends IndexUsage {
   readonly usage: IndexUsage;
@@ -82,7 +84,9 @@ export class MemoryLimit {
   readonly size: DataSize;
   readonly index: IndexRoom;
   /** Set by the engine. See `WritePreloader.growsValue`. */
-  growsValue: (spec: CommandSpec, db: number, args: Args) => boolean = () => true;
+  growsValue: (spec: CommandSpec, db: number, args: Args, spent: Spent) => boolean = () => true;
+  /** The work of `growsValue` for the current request. */
+  private readonly spent: Spent = { units: 0 };
   private readonly evicted = new EvictedRecords();
   private readonly deps: MemoryLimitDeps;
   private readonly victims: Victims;
@@ -166,23 +170,30 @@ export class MemoryLimit {
     return index.isExhausted || (index.isFull && !(this.evicts && this.hasVictims));
   }
 
-  /** The error reply if the index has no room for a write, otherwise null. */
-  indexRefusal(spec: CommandSpec, db: number, args: Args): string | null {
-    if (!this.refusesKeys || !this.overfillsIndex(spec, db, args)) return null;
+  /**
+   * The error reply if the index has no room for a write, otherwise null.
+   * @param before - Size of the earlier writes of the same transaction.
+   * @throws the errors of `growsValue`.
+   */
+  indexRefusal(spec: CommandSpec, db: number, args: Args, before: number): string | null {
+    if (!this.refusesKeys || !this.overfillsIndex(spec, db, args, before)) return null;
     return `OOM ${this.index.error().explain()}`;
   }
 
-  private overfillsIndex(spec: CommandSpec, db: number, args: Args): boolean {
+  private overfillsIndex(spec: CommandSpec, db: number, args: Args, before: number): boolean {
     const { isExhausted, lacksSlots } = this.index;
+    const { spent } = this;
+    if (before === 0) spent.units = 0;
     // Job queues delete with scripts. Those run as under `maxmemory` for as long as that is safe.
     if (!isExhausted || (spec.runsScripts && !lacksSlots))
       return addsKey(this.deps, spec, db, args);
-    const adds = addsSlot(this.deps, spec, db, args);
-    if (adds !== "if-value-grows") return adds;
+    const adds = addsSlot(this.deps, spec, db, args, this.deps.proposer.bytes + before);
+    if (typeof adds === "boolean") return adds;
     // A longer value can split a page, so even overwrites end when no slot is left.
-    if (spec.flags.includes("denyoom")) return lacksSlots || this.growsValue(spec, db, args);
+    if (spec.flags.includes("denyoom"))
+      return (lacksSlots && adds === "large") || this.growsValue(spec, db, args, spent);
     // XREADGROUP and HEXPIRE add elements, but they also help to remove data.
-    return lacksSlots && this.growsValue(spec, db, args);
+    return lacksSlots && this.growsValue(spec, db, args, spent);
   }
 
   /** The records in the index that have been neither evicted nor dropped with their collection. */

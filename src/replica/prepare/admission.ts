@@ -25,7 +25,7 @@ export interface AdmissionDeps {
   readonly memory: {
     readonly isExceeded: boolean;
     readonly refusesKeys: boolean;
-    indexRefusal(spec: CommandSpec, db: number, args: Args): string | null;
+    indexRefusal(spec: CommandSpec, db: number, args: Args, before: number): string | null;
   };
   /** False for a command that requires a higher feature level. */
   readonly hasCommand: (spec: Pick<CommandSpec, "name">) => boolean;
@@ -51,8 +51,12 @@ export function admitWrite(
   if (clientRefusal !== null) throw new CommandError(refusalText(clientRefusal));
   if (!deps.hasCommand(spec)) throw levelTooLow(spec.name);
   if (deps.memory.isExceeded && spec.flags.includes("denyoom")) throw new CommandError(outOfMemory);
-  const noSlot = deps.memory.indexRefusal(spec, db, args);
-  if (noSlot !== null) throw new CommandError(prefix + noSlot);
+  try {
+    const noSlot = deps.memory.indexRefusal(spec, db, args, before);
+    if (noSlot !== null) throw new CommandError(prefix + noSlot);
+  } catch (error) {
+    throw commandErrorOf(error, prefix || "ERR ");
+  }
   const { starts, ends, first, count } = args;
   const bytes = count === 0 ? 0 : ends[first + count - 1] - starts[first];
   if (!space.admits(bytes, spec.frees === true))

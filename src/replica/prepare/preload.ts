@@ -95,6 +95,11 @@ interface PendingWrites extends PendingMarks {
   expect(bytes: number, units: number): void;
 }
 
+/** The work of several dry runs that share one budget. */
+interface Spent {
+  units: number;
+}
+
 export class WritePreloader {
   private readonly databases: Databases;
   private readonly resident: ResidentSet;
@@ -229,18 +234,18 @@ export class WritePreloader {
   /**
    * Finds out with a dry run whether a write adds elements, or makes a large value larger. It reads
    * from the disk without parking the client, and leaves no notes behind.
-   * @throws CommandError if a needed record cannot be read.
+   * @returns true also for a key of another type, because an earlier write may delete it.
+   * @throws OverBudget; StrongroomError if a record cannot be read.
    */
-  growsValue(spec: CommandSpec, db: number, args: Args, nowMs: number): boolean {
+  growsValue(spec: CommandSpec, db: number, args: Args, spent: Spent, nowMs: number): boolean {
     const { changes } = this.dryRun;
     const outer = this.begin(nowMs, 1, argumentBytes(args));
+    this.budget.allow(this.budget.left - spent.units);
     changes.checksGrowth = true;
     try {
-      this.run(spec, args, db);
-      return changes.grows;
-    } catch (error) {
-      throw commandErrorOf(error, "ERR ");
+      return !this.run(spec, args, db) || changes.grows;
     } finally {
+      spent.units += this.budget.used;
       changes.checksGrowth = false;
       this.forgetRequest();
       this.end(outer);
@@ -412,10 +417,12 @@ export class WritePreloader {
 
   /**
    * Runs a write without changing anything, which loads the pages that it needs.
+   * @returns false if a key has the wrong type.
    * @throws OverBudget; StrongroomError if a record cannot be read.
    */
-  private run(spec: CommandSpec, args: Args, db: number): void {
+  private run(spec: CommandSpec, args: Args, db: number): boolean {
     const { databases, dryRun, budget } = this;
+    let hasRightTypes = true;
     databases.collections.reset();
     dryRun.beginCommand();
     try {
@@ -424,8 +431,10 @@ export class WritePreloader {
     } catch (error) {
       // The command itself will reply with any other error.
       if (isStrongroomError(error) || error instanceof OverBudget) throw error;
+      hasRightTypes = !(error instanceof CommandError && error.message.startsWith("WRONGTYPE"));
     }
     budget.check();
+    return hasRightTypes;
   }
 
   /**
