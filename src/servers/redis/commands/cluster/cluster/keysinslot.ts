@@ -50,7 +50,8 @@ function withKeysIn(
     answer(found.slice(0, countMax));
   };
   if (isQueued !== true) return inTurns();
-  const page = look(({ keyspace }) => take(read(keyspace)));
+  // Nothing else runs in the meantime, so the limits of the client's transaction apply.
+  const { isOwn: _, ...page } = look(({ keyspace }) => take(read(keyspace)));
   while (!isDone) server.engine.read(page, 0, new Args(), reply);
   answer(found.slice(0, countMax));
 }
