@@ -167,7 +167,9 @@ export class GroupEngine implements Engine {
       deps.clock,
     );
     this.loader.limits = deps.settings;
-    deps.memory.growsValue = (...write) => this.loader.growsValue(...write, this.reads.readTime);
+    // Admission precedes the check for a blocked command, whose dry run may crash the node.
+    deps.memory.growsValue = (...write) =>
+      deps.blocks.mayBlock || this.loader.growsValue(...write, this.reads.readTime);
     const { fastPath } = deps.machine;
     this.fastPath = fastPath && new FastRequests(fastPath, deps, this.loader, this.reads);
   }
