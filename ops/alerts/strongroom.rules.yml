@@ -366,6 +366,14 @@ groups:
         annotations:
           summary: 'The system clock is far from the last commit, so writes are refused'
           description: 'Correct the system clock'
+      - alert: StrongroomClockOutvoted
+        expr: 'increase(strongroom_alarms_total{event="clock-outvoted"}[10m]) > 0'
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The system clock disagrees with the other clocks of its group'
+          description: 'Correct it, because a second wrong clock could expire keys early. See docs/operations/troubleshooting.md'
       - alert: StrongroomAuditLogFails
         expr: 'strongroom_audit_failing == 1 or increase(strongroom_audit_lost_total[10m]) > 0'
         for: 1m

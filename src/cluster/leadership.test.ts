@@ -64,7 +64,7 @@ test("leadership: a write is late only if the node was free to read the log's re
     let nowMs = 0;
     const node = { clock: { monotonicMs: () => nowMs } };
     const replica = { node, proposer: { oldestMs: 0 }, role: { follow() {} } };
-    const log = { leader: null, failureTimeoutMs: 2000, continueClock() {}, onChange() {} };
+    const log = { leader: null, failureTimeoutMs: 2000, onChange() {} };
     const leadership = new Leadership(replica as never, log as never, "on");
     while (!leadership.isLate) nowMs += stepMs;
     return nowMs;

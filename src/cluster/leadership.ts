@@ -28,6 +28,7 @@ const outcomeTimeouts = 2.5;
 /** The delay after a failed registration, which lets another node take over. */
 const failedPauseMs = 1000;
 const pollMs = 1;
+const clockPollMs = 10;
 
 export class Leadership {
   /** See `ClusterRole`. Each new leader gets it from the log. */
@@ -54,7 +55,6 @@ export class Leadership {
     this.encryption = encryption;
     this.runningTime = new RunningTime(replica.node.clock);
     replica.role.follow(this.notLeader());
-    log.continueClock(() => replica.machine.timeMs);
     log.onChange(() => {
       // The error for writes identifies the current leader.
       if (replica.state.clientRefusal !== null && replica.state.waitReason === null && !this.ends)
@@ -131,6 +131,8 @@ export class Leadership {
   private async register(before: Promise<void>, leads: () => boolean): Promise<void> {
     const { replica, encryption } = this;
     await before;
+    const knowsTime = (): boolean => !replica.guard.isPending || this.stopping || !leads();
+    if (!knowsTime()) await waitUntil(replica.node, { pollMs: clockPollMs }, knowsTime);
     if (!leads()) return;
     if (replica.isBehindKeyring) {
       const { appliedIndex } = replica.node.keeper.document;
@@ -197,7 +199,7 @@ export class Leadership {
     );
     await this.drained();
     await replica.backup?.handOver();
-    if (this.log.leads) await this.log.resign(successor, replica.guard.steady.follow());
+    if (this.log.leads) await this.log.resign(successor);
   }
 
   private async drained(): Promise<void> {

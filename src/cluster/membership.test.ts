@@ -9,7 +9,6 @@ import { LogOpener, LogSealer } from "../formats/sealed/log.ts";
 import { Providers } from "../key-management/testing/providers.ts";
 import { fresh, type TestNode, testClient } from "../node/testing/harness.ts";
 import { interceptCall } from "../node/testing/local-peers.ts";
-import { systemClock } from "../platform/process/clock.ts";
 import type { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { pause, until } from "../platform/testing/wait.ts";
 import type { KeyOperations } from "../replica/api/key-api.ts";
@@ -242,14 +241,13 @@ test("membership: a node stops when the leader refuses it as a clone", async () 
 
 test("membership: a leader that refuses all writes lets a better node lead", async () => {
   const cluster = new TestCluster();
-  let wrongMs = 0;
-  const clock = { ...systemClock, nowMs: () => Date.now() + wrongMs };
-  const nodes = [await cluster.open("a", {}, { clock })];
+  const nodes = [await cluster.open("a")];
   const first = await leaderOf(nodes);
   expect(await first.run("set", "k", "v")).toBe("+OK\r\n");
   cluster.group.mayLead = (id) => id !== "a";
-  wrongMs = 5 * 3_600_000;
-  expect(await first.run("set", "k", "v")).toMatch("NODE_CLOCK_AHEAD");
+  const disk = cluster.disks.get("a") as MemoryDisk;
+  disk.capacityBytes = [...disk.contents().values()].reduce((sum, { length }) => sum + length, 0);
+  await until(async () => (await first.run("set", "k", "v")).includes("DISK_FULL"));
   await pause(18_000);
   // Without another node it goes on to serve reads.
   expect(first.node.cluster?.leads).toBe(true);
@@ -258,6 +256,7 @@ test("membership: a leader that refuses all writes lets a better node lead", asy
   expect(await nodes[1]?.run("set", "k", "v")).toBe("+OK\r\n");
   // As a follower, it lets the others go first in the next election.
   expect([...cluster.group.members].map((log) => log.isUnfit())).toEqual([true, false]);
+  disk.capacityBytes = Infinity;
   await closeAll(nodes);
 });
 

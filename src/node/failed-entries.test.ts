@@ -274,7 +274,11 @@ test("a verdict without a valid MAC drops nothing, and refuses the start", async
 test("a second drop within an hour blocks the command for its user, ever longer", async () => {
   const disk = boot(new MemoryDisk());
   let aheadMs = 0;
-  const clock = { ...systemClock, nowMs: () => Date.now() + aheadMs };
+  const clock = {
+    ...systemClock,
+    nowMs: () => Date.now() + aheadMs,
+    sinceBootMs: () => systemClock.sinceBootMs() + aheadMs,
+  };
   using _ = poisonAppend(() => throwBug(secret));
   let node = await open(disk, { clock });
   await node.node.engine.users.set("app", ["on"]);

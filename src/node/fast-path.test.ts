@@ -5,6 +5,7 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
+import { systemClock } from "../platform/process/clock.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { encodeRequest } from "../resp/requests.ts";
 import { serveRedis } from "../servers/net/listen.ts";
@@ -93,6 +94,20 @@ describe("fast path", { tags: "addon" }, () => {
     expect(replies.match(/NOPERM/g)).toHaveLength(5);
     expect(log).toContain("acl_access_denied_key:4");
     expect(secret).toContain("$1 s ");
+  });
+
+  test("a key that may have expired during an outage is not served", async () => {
+    const disk = new MemoryDisk();
+    const first = await openTestNode(disk);
+    await first.run("SET", "token", "1", "EX", "600");
+    await first.node.close();
+    const clock = { ...systemClock, nowMs: () => Date.now() + 365 * 86_400_000 };
+    const scenario: Scenario = async (open) => {
+      const send = await open();
+      return [await send("GET token"), await send(...times(8, "GET token"))];
+    };
+    const { seen } = await play(scenario, { clock }, disk);
+    expect(seen.join().match(/-TRYAGAIN \[EXPIRY_TIME_UNKNOWN\]/g)).toHaveLength(9);
   });
 
   test("a client that has not authenticated gets nothing", async () => {

@@ -154,6 +154,7 @@ export class MemberOpening {
     await log.refresh();
     await requireOwnId(node, log);
     await node.cluster?.root.enroll(log.self);
+    if (await hasOtherNodes(replica)) replica.guard.expectOthers();
     await this.connect(replica, waiting);
     let isShown = false;
     return waiting.entrance(copyFrom, () => {
@@ -238,6 +239,13 @@ export class MemberOpening {
     view.joined(membership);
     return membership;
   }
+}
+
+/** True if the group has other nodes, running or not. Founders may not have enrolled yet. */
+async function hasOtherNodes({ node, machine }: Replica): Promise<boolean> {
+  if (machine.appliedIndex === 0 && (node.options.founders ?? 1) > 1) return true;
+  const known = (await node.cluster?.root.nodes()) ?? [];
+  return known.some(({ nodeId }) => nodeId !== node.identity.id);
 }
 
 /**

@@ -28,6 +28,7 @@ import { ProgressFile } from "../replica/apply/progress-file.ts";
 import { AlarmCounts } from "../replica/counters/alarms.ts";
 import { CommandProbe } from "../replica/counters/latency-probe.ts";
 import type { NodeSystem } from "../replica/node-context.ts";
+import { NodeClock } from "../replica/propose/node-clock.ts";
 import { openScripts } from "../replica/scripts.ts";
 import { NodeSettings } from "../replica/settings.ts";
 import type { EntriesNative } from "../state/keyspace/resident/ports.ts";
@@ -83,7 +84,8 @@ export interface NodeDeps {
 
 /** The node's resources, which are the system's unless `deps` overrides them. */
 export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
-  const { clock = systemClock, scheduler = systemScheduler, audit = noAudit } = deps;
+  const { scheduler = systemScheduler, audit = noAudit } = deps;
+  const clock = new NodeClock(deps.clock ?? systemClock);
   const alarmCounts = new AlarmCounts(audit, deps.alarm);
   const disk = deps.disk ?? new NodeDisk();
   const observers = new Observers(alarmCounts.alarm);
@@ -107,7 +109,7 @@ export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
     scheduler,
     primitives: deps.primitives ?? loadPrimitives(),
     nativeEntries: deps.nativeEntries === undefined ? nativeEntries : deps.nativeEntries,
-    settings: new NodeSettings(options, deps.memoryBytes ?? memoryBytes(disk)),
+    settings: new NodeSettings(options, deps.memoryBytes ?? memoryBytes(disk), clock),
     etcdBytes: deps.etcdBytes ?? 0,
     scripts: openScripts(),
     observers,

@@ -666,6 +666,10 @@ export class GroupEngine implements Engine {
     return saveStatus(this.deps);
   }
 
+  get timeMs(): number {
+    return this.deps.clock.guard.timeMs;
+  }
+
   get lastCheckpointMs(): number {
     return this.deps.flusher.lastFlushMs;
   }

@@ -33,6 +33,7 @@ interface FastRequestsDeps extends AdmissionDeps {
 interface Reads {
   turnUnits: number;
   readonly readTime: number;
+  readonly horizonMs: number;
 }
 
 export class FastRequests implements FastPathApi, EncodedWrites {
@@ -67,7 +68,7 @@ export class FastRequests implements FastPathApi, EncodedWrites {
   read(client: Client, db: number, from: number, to: number, output: FastOutput): number {
     const { path, scanned, reads } = this;
     const { log, blocks, activity } = this.deps;
-    if (!log.mayRead || blocks.mayBlock) return 0;
+    if (!log.mayRead || blocks.mayBlock || reads.horizonMs !== 0) return 0;
     let end = to;
     // A write that changes nothing must still be refused where any other write would be.
     if (!this.acceptsWrites) for (end = from; end < to && scanned.isRead(end); ) end++;

@@ -64,6 +64,7 @@ import { ClockGuard } from "./propose/clock-guard.ts";
 import { CommitDelay } from "./propose/commit-delay.ts";
 import type { LogSession } from "./propose/log-session.ts";
 import { Proposer } from "./propose/proposer.ts";
+import { ReadClock } from "./read/read-clock.ts";
 import { ExpiryCycle } from "./records/active-expiry.ts";
 import { NodeKeyCatalog } from "./records/key-catalog.ts";
 import { RecordLoader } from "./records/record-loader.ts";
@@ -110,6 +111,7 @@ export class Replica implements ReplicaParts {
   readonly erasures: ErasureRows;
   readonly search: SearchService;
   readonly guard: ClockGuard;
+  private readonly readClock: ReadClock;
   readonly jobs: ReplicaJobs;
   readonly maintenance: Maintenance;
   /** Performs the transitions of `state`. */
@@ -167,6 +169,7 @@ export class Replica implements ReplicaParts {
     log.onWriteError = (error) => this.applier.logFailed(error);
     this.guard = this.makeClockGuard();
     this.proposer = this.makeProposer();
+    this.readClock = new ReadClock(this.guard, this.proposer, machine);
     this.blocks = new CommandBlocks(databases.users, this.proposer, node);
     addCrashReports(this, this.blocks);
     this.space = this.makeSpace();
@@ -250,14 +253,16 @@ export class Replica implements ReplicaParts {
 
   private makeClockGuard(): ClockGuard {
     const { machine, cluster } = this;
-    const { clock, settings, alarm } = this.node;
-    return new ClockGuard({
-      clock,
-      machineMs: () => Math.max(machine.timeMs, this.clusterRole.clockFloorMs),
-      ceilingMs: () => (cluster?.leads === true ? cluster.clockCeilingMs : Infinity),
-      trusted: () => settings.clock === "trusted",
-      alarm,
-    });
+    const { settings, alarm } = this.node;
+    const machineMs = (): number => {
+      const floorMs = this.clusterRole.clockFloorMs;
+      // Before the first commit, the floor may only count the time since some node's start.
+      const isUnset = machine.timeMs === 0 && floorMs < settings.clock.system.nowMs();
+      return isUnset ? 0 : Math.max(machine.timeMs, floorMs);
+    };
+    const guard = new ClockGuard({ clock: settings.clock, machineMs, log: cluster, alarm });
+    cluster?.continueClock(() => machine.timeMs, guard);
+    return guard;
   }
 
   private makeProposer(): Proposer {
@@ -341,7 +346,7 @@ export class Replica implements ReplicaParts {
   }
 
   private makeMemoryLimit(source: RecordLoader): MemoryLimit {
-    const { databases, store, keys, flusher, machine, proposer, guard, node } = this;
+    const { databases, store, keys, flusher, machine, proposer, node } = this;
     return new MemoryLimit({
       databases,
       store,
@@ -351,7 +356,7 @@ export class Replica implements ReplicaParts {
       proposer,
       source,
       index: this.indexBudget,
-      clock: guard.steady,
+      clock: this.readClock,
       scheduler: node.scheduler,
       slots: () => this.engine.slots.table,
       mayEvict: () =>
@@ -369,7 +374,7 @@ export class Replica implements ReplicaParts {
     const { settings, scheduler, alarm, nativeEntries, peers, primitives } = this.node;
     const kernels = nativeEntries ?? portableKernels;
     const data = { databases, store, source, catalog, machine, state };
-    const system = { jobs, settings, scheduler, alarm, kernels, clock: this.guard.steady };
+    const system = { jobs, settings, scheduler, alarm, kernels, clock: this.readClock };
     const cluster = { peers, primitives, groups: this.node.cluster?.groups ?? null };
     const { options, activity, activityFile } = this.node;
     const safety = { options, activity, activityFile, blocks: this.blocks };
@@ -402,7 +407,7 @@ export class Replica implements ReplicaParts {
       expiry,
       memory: this.memory,
       search: this.search,
-      clock: this.guard.steady,
+      clock: this.readClock,
       watchdog: this.node.watchdog,
       activity: this.node.activity,
       defer: afterTick,

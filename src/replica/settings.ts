@@ -9,6 +9,7 @@ import { MemoryLimits } from "../state/keyspace/memory-limits.ts";
 import type { NodeOptions } from "./api/api.ts";
 import type { EngineSettings } from "./api/engine-api.ts";
 import type { FlushLimits } from "./flush/flusher.ts";
+import type { NodeClock } from "./propose/node-clock.ts";
 
 const cacheBytesMin = 4 << 20;
 const indexBytesMin = 1 << 20;
@@ -57,7 +58,7 @@ export class NodeSettings implements EngineSettings {
   /** Time limit for a read in milliseconds, or 0 for no limit. */
   readMsMax: number;
   readonly memory: MemoryLimits;
-  clock: "guarded" | "trusted";
+  readonly clock: NodeClock;
   searchBytesMax: number;
   searchDialect: number;
   searchTimeoutMs: number;
@@ -66,14 +67,15 @@ export class NodeSettings implements EngineSettings {
   readonly memoryBytes: number;
 
   /** @param memoryBytes - Memory of the machine or container. @throws CONFIG_INVALID. */
-  constructor(options: NodeOptions, memoryBytes: number) {
+  constructor(options: NodeOptions, memoryBytes: number, clock: NodeClock) {
     this.memoryBytes = memoryBytes;
     this.cacheBytes = options.cacheBytes;
     this.indexBytesMax = options.indexBytesMax ?? 0;
     const problem = indexProblem(this.indexBytesMax, memoryBytes);
     if (problem !== null)
       throw new StrongroomError("CONFIG_INVALID", `index-bytes-max is too large: ${problem}`);
-    this.clock = options.clock ?? "guarded";
+    this.clock = clock;
+    if (options.clock === "trusted") clock.confirm();
     this.workBudget = options.workBudget ?? budgetMax;
     this.readMsMax = options.busyReplyThreshold ?? readMsDefault;
     this.memory = new MemoryLimits(options.valueBytesMax);
@@ -89,7 +91,8 @@ export class NodeSettings implements EngineSettings {
     if (name === "work-budget") return String(this.workBudget);
     if (name === "busy-reply-threshold") return String(this.readMsMax);
     if (isSearchParameter(name)) return String(this[searchParameters[name].property]);
-    return name === "clock" ? this.clock : null;
+    // `trusted` is an action, after which the clock is guarded as before.
+    return name === "clock" ? "guarded" : null;
   }
 
   set(name: string, value: string): string | null {
@@ -139,7 +142,7 @@ export class NodeSettings implements EngineSettings {
   private setClock(value: string): string | null {
     if (value !== "guarded" && value !== "trusted")
       return "argument(s) must be one of the following: guarded, trusted";
-    this.clock = value;
+    if (value === "trusted") this.clock.confirm();
     return null;
   }
 }

@@ -40,10 +40,12 @@ test("status: an old copy of the data is reported until the clock is trusted", a
   const first = await openTestNode(disk, {}, clock);
   await first.run("set", "k", "v");
   await first.node.close();
-  clock.wall += 72 * 3_600_000;
+  clock.wall += 1000 * 3_600_000;
   const second = await openTestNode(disk, {}, clock);
   // Nobody has tried to write yet.
-  expect(refused(second)).toMatch(/^\[NODE_CLOCK_AHEAD\] .*72.0 hours.* CONFIG SET clock trusted$/);
+  expect(refused(second)).toMatch(
+    /^\[NODE_CLOCK_AHEAD\] .*1000.0 hours.* CONFIG SET clock trusted$/,
+  );
   expect(second.node.engine.settings.set("clock", "trusted")).toBeNull();
   expect(refused(second)).toBe("");
   await second.node.close();

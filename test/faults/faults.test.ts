@@ -28,12 +28,13 @@ test("faults: the same holds for a cluster that runs its own etcd", {
   expect(status, output).toBe(0);
 });
 
-/** Operations on one object, one after the other: `[name, argument, result]`. */
+/** Operations on one object, a second apart: `[name, arguments, result]`. */
 async function check(history: readonly (readonly [string, string, string])[]): Promise<string> {
   const folder = temporaryFolder();
   const lines = history.map(([name, argument, result], n) => {
-    const times = { call: 2 * n + 1, return: result === "unknown" ? 0 : 2 * n + 2 };
-    return JSON.stringify({ object: "x", client: 1, ...times, name, args: [argument], result });
+    const times = { call: n * 1e6 + 1, return: result === "unknown" ? 0 : n * 1e6 + 2 };
+    const args = argument.split(" ");
+    return JSON.stringify({ object: "x", client: 1, ...times, name, args, result });
   });
   writeFileSync(join(folder, "history"), lines.join("\n"));
   const checked = new Process([program, "check", join(folder, "history"), folder]);
@@ -49,4 +50,23 @@ test("faults: the check accepts correct histories, and finds lost and doubled wr
   for (const wrong of ["0", "2"])
     expect(await check([one, ["get", "", wrong]])).toContain("x: its history is not linearizable");
   expect(await check([one, open, ["get", "", "2"], ["get", "", "1"]])).toContain("not linear");
+});
+
+test("faults: the check finds keys that expire early or late, or that return", async () => {
+  const set = (seconds: number) => ["set-expiring", `v ${seconds * 1e6}`, "OK"] as const;
+  const value = ["get-expiring", "", "v"] as const;
+  const nil = ["get-expiring", "", ""] as const;
+  const renewal = (result: string) => ["renew-expiring", "never", result] as const;
+  const acquired = ["acquire-expiring", "w never", "OK"] as const;
+  expect(await check([set(2), value, nil, renewal("0"), acquired])).toBe("");
+  expect(await check([set(2), renewal("unknown"), ...Array(20).fill(value)])).toBe("");
+  for (const history of [
+    [set(60), nil],
+    [set(60), acquired],
+    [set(2), ...Array(20).fill(value)],
+    [set(2), nil, value],
+    [set(2), nil, renewal("1")],
+    [set(2), renewal("1"), nil],
+  ])
+    expect(await check(history)).toContain("not linear");
 });

@@ -19,6 +19,15 @@ const processes = hasOwnEtcd ? partsOf("supervisor", "etcd", "node") : all;
 const cut: LinkState = { lossPercent: 100 };
 const zeros = Buffer.alloc(2 ** 20);
 
+const minuteMs = 60_000;
+const dayMs = 24 * 60 * minuteMs;
+/** On both sides of each threshold of the group's time. */
+const clockErrorsMs = [400, 10_000, 4 * minuteMs, 6 * minuteMs, 59 * minuteMs, 61 * minuteMs]
+  .concat(34 * dayMs, 36 * dayMs, 365 * dayMs)
+  .flatMap((ms) => [ms, -ms]);
+/** A group refuses these even if all of its nodes start with them. */
+const refusedErrorsMs = clockErrorsMs.filter((ms) => ms < -60 * minuteMs || ms > 35 * dayMs);
+
 type Fault = () => Promise<void>;
 
 export class Faults {
@@ -28,6 +37,7 @@ export class Faults {
   private readonly note: (text: string) => void;
   /** A disk is wiped only if the data of the last wiped one is back. */
   private wiping = false;
+  private hasWrongClock = false;
 
   constructor(
     cluster: FaultCluster,
@@ -258,12 +268,26 @@ export class Faults {
     await this.links([[name], others], { there: state, back: state }, ms);
   }
 
+  /**
+   * Sets the clock of one node, or of a whole group, and sometimes restarts them with it. The fault
+   * ends before a node that has started alone would believe its clock.
+   */
   private async clockStep(): Promise<void> {
-    const { choices } = this;
-    const name = choices.of(nodes);
-    const offsetMs = (choices.below(2001) - 1000) * choices.of([1, 10, 600]);
-    this.note(`${name}: clock off by ${offsetMs} ms`);
-    this.cluster.setClock(name, offsetMs);
+    const { choices, cluster, network } = this;
+    const group = choices.of(groups);
+    const states = await nodeStates(group.map((name) => network.address(name)));
+    if (this.hasWrongClock || states.includes(null)) return;
+    this.hasWrongClock = true;
+    const names = choices.once(4) ? group : [choices.of(group)];
+    const offsetMs = choices.of(names === group ? refusedErrorsMs : clockErrorsMs);
+    const ms = 2 * this.duration();
+    const restarts = choices.once(3);
+    this.note(`${names}: clock off by ${offsetMs} ms for ${ms} ms${restarts ? ", restarted" : ""}`);
+    for (const name of names) cluster.setClock(name, offsetMs);
+    if (restarts) for (const name of names) cluster.signal(name, "SIGTERM");
+    await delay(ms);
+    for (const name of names) cluster.setClock(name, 0);
+    this.hasWrongClock = false;
   }
 
   private async fullDisk(): Promise<void> {

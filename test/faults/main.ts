@@ -56,7 +56,6 @@ async function round(number: number): Promise<string[]> {
   const clients = new Clients({ choices, marker, hosts, port: clientPort, note });
   const wrong = hasOwnEtcd ? await checkLastingFault(cluster, network, number, note) : [];
   await faults.run(Math.min(endMs, performance.now() + roundMsMax), clients.counts);
-  for (const node of nodes) cluster.setClock(node, 0);
   note("all faults have ended");
   const results = join(directory, `round-${number}`);
   mkdirSync(results);

@@ -81,6 +81,22 @@ function readRegister(key: string): Operation {
   return simple("get", [], ["GET", key], keep);
 }
 
+/** Short lifetimes race with renewals, and long ones reveal a jump of the time. */
+const lifetimesMs = [30, 30, 100, 100, 2000, 60_000, 600_000];
+
+function expiring(key: string, value: string, choices: Choices): Operation {
+  if (choices.once(2)) return simple("get-expiring", [], ["GET", key]);
+  if (choices.once(20)) return simple("renew-expiring", ["never"], ["PERSIST", key]);
+  const lifetimeMs = 1 + choices.below(choices.of(lifetimesMs));
+  const atMs = Date.now() + lifetimeMs;
+  // On the clock of the history.
+  const deadline = String(Math.round((performance.now() + lifetimeMs) * 1000));
+  if (choices.once(2)) return simple("renew-expiring", [deadline], ["PEXPIREAT", key, atMs]);
+  const set = ["SET", key, value, "PXAT", atMs];
+  if (choices.once(2)) return simple("set-expiring", [value, deadline], set);
+  return simple("acquire-expiring", [value, deadline], [...set, "NX"]);
+}
+
 export const kinds: Readonly<Record<string, Kind>> = {
   register: (key, unique, choices) => {
     const value = padded(unique, choices);
@@ -110,10 +126,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
     const run = async (client: Client) => balances(await transaction(client, commands));
     return { name: "transfer", args: [String(amount)], run };
   },
-  expiring: (key, value, choices) =>
-    choices.once(3)
-      ? simple("set", [value], ["SET", key, value, "PX", 1 + choices.below(2000)])
-      : simple("get-expiring", [], ["GET", key]),
+  expiring,
 };
 
 /** Reads an object of any kind. */
@@ -122,8 +135,8 @@ export function finalRead(kind: string, object: string): Operation {
   if (kind === "accounts")
     return simple("transfer", ["0"], ["MGET", `${object}:a`, `${object}:b`], balances);
   if (kind !== "expiring") return simple("get", [], ["GET", object]);
-  // Without an expiry, the key is the same on all nodes, whatever their clocks say.
+  // Without an expiry, the key is the same on all nodes, whenever they are compared.
   const run = async (client: Client): Promise<string> =>
     text((await transaction(client, [["GETEX", object, "PERSIST"]]))?.[0]);
-  return { name: "get-expiring", args: [], run };
+  return { name: "keep-expiring", args: ["never"], run };
 }

@@ -50,7 +50,7 @@ export function nodeStates(
 /**
  * Waits until the nodes of a group have applied the same entries.
  * @param withData - Also until their digests are equal. A digest leaves out keys that have expired
- *   by the node's own clock, so it may differ until the old keys of moved slots are deleted.
+ *   at the time of the request, so it may differ until the old keys of moved slots are deleted.
  * @returns a text if the nodes do not converge.
  */
 export async function compareNodes(hosts: readonly string[], withData: boolean): Promise<string[]> {

@@ -23,7 +23,7 @@ const replyTimeoutMs = 4000;
 
 export class Clients {
   private readonly group: Group;
-  private readonly prefix: string;
+  readonly prefix: string;
   private readonly list: string;
   private readonly json: RandomJson;
   /** The operations on the list, and on a JSON array that is used in the same way. */

@@ -5,6 +5,7 @@
  */
 import type { Encryption } from "../../src/control/guards.ts";
 import { Destination } from "./backup/destination.ts";
+import { Clocks } from "./clocks.ts";
 import { EtcdService } from "./etcd/service.ts";
 import { Lineage } from "./lineage.ts";
 import { Machine, type NodeProcess } from "./machine.ts";
@@ -31,6 +32,7 @@ export class Group {
   readonly number: number;
   readonly machines: Machine[];
   readonly lineage = new Lineage();
+  readonly clocks: Clocks = new Clocks(this);
   /** The last reason why a node has halted or was refused. */
   readonly failures = new Map<Machine, string>();
   /** True once the log was closed or lost. The group may need `cluster recover` then. */

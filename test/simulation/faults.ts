@@ -73,8 +73,14 @@ export const faults: Readonly<Record<string, Action>> = {
     disk.capacityBytes = usedBytes + cluster.world.pick([0, 8192]);
     later(cluster, () => Object.assign(disk, { capacityBytes: Number.POSITIVE_INFINITY }));
   },
-  "clock jump": (machine, { world }) => {
-    machine.skewMs = world.between(-10_000, 10_000);
+  "clock jump": (machine, cluster) => later(cluster, machine.group.clocks.breakOne(machine)),
+  "all clocks jump": ({ group }, cluster) => later(cluster, group.clocks.breakAll()),
+  "boot with a wrong clock": (machine, cluster) => {
+    const { group } = machine;
+    const areAll = cluster.world.chance() < 0.5;
+    for (const one of areAll ? group.machines : [machine]) one.kill({ kind: "kept" });
+    later(cluster, areAll ? group.clocks.breakAll() : group.clocks.breakOne(machine));
+    for (const one of areAll ? group.machines : [machine]) one.start();
   },
   partition: (machine, cluster) => disturb(machine, cluster, { isCut: true }),
   "leader cut off": ({ group: { leaders } }, { network, world }) => {

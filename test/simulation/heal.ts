@@ -42,6 +42,7 @@ export async function endFaults(cluster: Cluster): Promise<void> {
   const { world, network, etcd } = cluster;
   world.note("the faults end");
   network.heal();
+  for (const group of cluster.groups) group.clocks.correct();
   for (const one of cluster.etcds) one.heal();
   cluster.destination?.heal();
   for (const { key } of etcd.store.below(foreignPrefix)) etcd.store.write(key, null);

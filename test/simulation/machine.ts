@@ -42,8 +42,6 @@ export const kekOf = (world: World) => async () => new LocalKek(kek, primitives,
 /** A supervisor waits this long for a stop, and before it repeats a refused start. */
 const stopMsMax = 20_000;
 const restartMs = 1000;
-/** The promise allows five minutes. The rest is for the errors of the machines' clocks. */
-const clockAheadMsMax = 330_000;
 
 export class NodeProcess extends Actor {
   /** Null during the start. */
@@ -116,6 +114,7 @@ export class Machine {
   start(): void {
     if (this.process !== null) return;
     const { world } = this.group.cluster;
+    this.group.clocks.starting();
     const process = new NodeProcess(this.name);
     const { disk } = this;
     this.note(`starts, with levels up to ${this.levelMax}`);
@@ -321,8 +320,7 @@ export class Machine {
     }
     const { replica } = process;
     if (replica === null) return;
-    if (replica.machine.timeMs > cluster.world.wallMs + clockAheadMsMax)
-      throw new Finding("clock ahead", `${this.name} is at ${replica.machine.timeMs}`);
+    this.group.clocks.check(this, replica.machine.timeMs);
     cluster.destination?.observe(process);
     const { durable } = replica.store;
     if (durable === this.checked || durable.appliedIndex === 0) return;

@@ -10,6 +10,7 @@ import { addGuests, checkBackups } from "./backup/checks.ts";
 import { Clients, secret } from "./clients.ts";
 import { Cluster } from "./cluster.ts";
 import { encrypt, migrateDuringFaults, restartWith } from "./encryption.ts";
+import { ExpiryClients } from "./expiry-clients.ts";
 import { disasters, faults, riskyDisasters, spaceFaults } from "./faults.ts";
 import { endFaults, requireHealth, requireLoneSurvivor, requireSlowProgress } from "./heal.ts";
 import { homeActions } from "./homes/actions.ts";
@@ -154,6 +155,9 @@ async function runWithOneEtcd(cluster: Cluster, clients: Clients[]): Promise<voi
   const working = clients.flatMap((one) =>
     Array.from({ length: clientsPerGroup }, () => one.work()),
   );
+  // A restored copy runs at a later time, at which its keys could not be compared.
+  const leases = plan.hasBackup ? [] : groups.map((one, n) => new ExpiryClients(one, clients[n]));
+  working.push(...leases.map((one) => one.work()));
   if (queues !== null) working.push(queues.work().catch((error) => world.fail(error)));
   if (search !== null) working.push(search.work().catch((error) => world.fail(error)));
   for (const group of cluster.encryption === "migrate" ? groups : [])
@@ -186,6 +190,7 @@ async function runWithOneEtcd(cluster: Cluster, clients: Clients[]): Promise<voi
     for (const machine of group.machines) machine.compareState();
     await own.check();
   });
+  for (const one of leases) one.check();
   await search?.check();
   if (queues !== null) {
     await queues.check();

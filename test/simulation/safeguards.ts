@@ -187,6 +187,18 @@ export const safeguards: Readonly<Record<string, readonly Edit[]>> = {
   "read-window": [[`${etcd}log.ts`, " && this.heartbeat.isValid", ""]],
   /** No liveness record raises a clock by more than five minutes. */
   "clock-limit": [[`${etcd}group/view.ts`, "clockAheadMsMax = 300_000", "clockAheadMsMax = 1e15"]],
+  /** The time follows the median of the clocks, and not the leader's. */
+  "clock-vote": [["replica/propose/clock-vote.ts", "[own, ...counted]", "[own]"]],
+  /** Clocks that are all far off do not move the time. */
+  "clock-plausible": [["replica/propose/clock-vote.ts", "if (runningMs === 0) return", "return"]],
+  /** The clock of a follower does not raise the time of the next leader. */
+  "follower-clock": [
+    [`${etcd}group/heartbeat.ts`, "this.time?.leaderMs() ?? (", "clock.nowMs() ?? ("],
+  ],
+  /** A read is not later than a pending write. */
+  "read-time": [["replica/read/read-clock.ts", "this.proposer.pendingMs", "Infinity"]],
+  /** A read fails instead of serving an overdue key. */
+  "overdue-reads": [["replica/read/read-clock.ts", "overdueMsMax = 1000", "overdueMsMax = 1e15"]],
   /** A node takes a snapshot only from a node that contains its position. */
   "snapshot-position": [
     [`${recovery}waiting.ts`, "contains: report.contains[0]", "contains: true"],

@@ -309,11 +309,11 @@ test("backup: a node that refuses writes starts no writer epoch, and resumes lat
   const { size } = destination.objects;
   const { clock, pass } = movableClock();
   const dayMs = 86_400_000;
-  pass(30 * dayMs);
+  pass(40 * dayMs);
   const node = await openWithBackup(disk, destination, {}, { clock });
   await until(() => statusOf(node).problem.includes("NODE_CLOCK_AHEAD"));
   expect(destination.objects.size).toBe(size);
-  replicaOf(node).node.settings.clock = "trusted";
+  replicaOf(node).node.settings.set("clock", "trusted");
   await caughtUp(node);
 });
 

@@ -245,20 +245,40 @@ export const nodeErrors = {
   },
   NODE_CLOCK_AHEAD: {
     retryable: false,
-    what: "the system clock is far ahead of the last commit",
-    kept: "no write was accepted, so no key expires too early, and reads still work",
+    what: "the system clock is far ahead of the database's time",
+    kept: "no write was accepted, so no key expires too early, and keys without a TTL can be read",
     todo:
-      "correct the clock; if it is right (the node was off, or the data is an old copy), start " +
-      "with --clock trusted or run CONFIG SET clock trusted",
+      "correct the clock; if it is right (the node was off for over 35 days, or the data is an " +
+      "old copy), run CONFIG SET clock trusted or start once with --clock trusted",
   },
   NODE_CLOCK_BEHIND: {
     retryable: false,
-    what: "the system clock is far behind the last commit",
-    kept: "no write was accepted, all committed data is intact, and reads still work",
+    what: "the system clock is far behind the database's time",
+    kept: "no write was accepted, all committed data is intact, and keys without a TTL can be read",
     todo:
-      "correct the clock; if it is right now (it was ahead before), start with --clock trusted " +
-      "or run CONFIG SET clock trusted: EXPIREAT will then expire keys early until the clock " +
-      "has caught up",
+      "correct the clock; if it is right now and was ahead before, either go back to before the " +
+      "jump with `backup restore --time`, or keep the later writes by copying the data to a new " +
+      "database with `import --method scan`",
+  },
+  NODE_CLOCK_UNCONFIRMED: {
+    retryable: true,
+    what: "this node has started without the others, and waits for a second clock",
+    kept: "the write was not applied, and no key expires too early",
+    todo: "start the other nodes, or wait: after at most 30 seconds, the node uses its own clock",
+  },
+  EXPIRY_UNDECIDED: {
+    retryable: true,
+    what: "a key or field is due to expire, but a write that may renew it is waiting for the log",
+    kept: "nothing was changed, and other keys can be read",
+    todo: "send the command again; if this lasts, check the disk or etcd",
+  },
+  EXPIRY_TIME_UNKNOWN: {
+    retryable: true,
+    what: "a key or field may have expired, because the node does not know the time yet",
+    kept: "nothing was deleted, and keys without a TTL can be read",
+    todo:
+      "send the command again; if this lasts, correct the system clock, or if it is right, run " +
+      "CONFIG SET clock trusted",
   },
   NODE_LOG_BEHIND: {
     retryable: false,

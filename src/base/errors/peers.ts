@@ -115,10 +115,14 @@ export const peerErrors = {
   CLUSTER_CLOCK_AHEAD: {
     retryable: false,
     what: "a process in etcd reports a clock that is more than five minutes ahead of this node's",
-    kept:
-      "this node advances its time by at most five minutes, so keys may expire up to five " +
-      "minutes early",
+    kept: "this node ignores that clock",
     todo: "check the clocks of all nodes; if they are right, find out who can write to etcd",
+  },
+  CLUSTER_CLOCK_OUTVOTED: {
+    retryable: false,
+    what: "this node's clock is more than five seconds away from the time of its group",
+    kept: "the node uses the group's time, so keys expire on time and writes continue",
+    todo: "compare the clocks of all nodes and correct the wrong one, before a second one fails",
   },
   LOCKOUT_REFUSED: {
     retryable: false,

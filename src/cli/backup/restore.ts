@@ -14,7 +14,7 @@ import { checkFile, exportRdb } from "../../node/restore/export.ts";
 import { checkTarget, type RestoredGroup, restore } from "../../node/restore/restore.ts";
 import { whereUsable } from "../../platform/disk/path-errors.ts";
 import { folders } from "../../replica/api/data-directory.ts";
-import { clockStepMsMax } from "../../replica/propose/clock-guard.ts";
+import { clockStepMsMax } from "../../replica/propose/clock-vote.ts";
 import { type Dialect, timedHashVersion } from "../../state/commands/rdb/timed-hash.ts";
 import type { Options } from "../admin/target.ts";
 import type { Settings } from "../settings/resolve.ts";

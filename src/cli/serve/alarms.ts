@@ -16,6 +16,7 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   "backup-unreadable": "the backup destination refuses reads, so lost objects would go unnoticed",
   clearing: "removed keys could not be purged from old files; the next start will retry",
   clock: "the system clock is too far from the last commit; writes are refused",
+  "clock-outvoted": "this node's clock disagrees with the others, so the node uses theirs",
   "command-blocked": "a command has crashed the node repeatedly, and is now blocked for its user",
   "control-noop": "a key change had no effect",
   "control-refused": "a key change was refused",

@@ -88,7 +88,7 @@ function stateLines(facts: BannerFacts): string[] {
       "  resolve   see docs/operations/failed-entries.md",
     ];
   if (writesRefused === undefined) return [`${name} is ready`];
-  const clock = parseError(writesRefused)?.code.startsWith("NODE_CLOCK_");
+  const clock = parseError(writesRefused)?.code === "NODE_CLOCK_AHEAD";
   const trust = `${connectLine(facts)} CONFIG SET clock trusted`;
   return [
     `${name} REFUSES WRITES; it serves reads`,

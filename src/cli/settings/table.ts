@@ -427,7 +427,7 @@ export const settingTable = {
     kind: "choice",
     choices: ["guarded", "trusted"],
     default: "guarded",
-    help: "guarded: refuse writes while the clock differs from the last commit by hours",
+    help: "trusted: confirm the clock at this start, however far it is from the last commit",
   },
   "flush-bytes": {
     kind: "size",

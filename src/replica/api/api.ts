@@ -75,8 +75,8 @@ export interface NodeOptions extends BucketOptions {
   /** The dialect of a query without DIALECT, from 1 (the default) to 4. */
   readonly searchDefaultDialect?: number;
   /**
-   * With `guarded` (the default), the node refuses writes while its clock differs from the last
-   * commit by hours. `trusted` means that the operator has checked the clock.
+   * `trusted` confirms the clock as it is at the start, however far it is from the last commit.
+   * Later steps are checked as with `guarded`, the default.
    */
   readonly clock?: "guarded" | "trusted";
   /**

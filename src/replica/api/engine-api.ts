@@ -584,6 +584,8 @@ interface EngineControl {
   checkpoint(): Promise<void>;
   /** Time of the last checkpoint or flush commit (LASTSAVE), in milliseconds since 1970. */
   readonly lastCheckpointMs: number;
+  /** The group's time, by which keys expire, in milliseconds since 1970. */
+  readonly timeMs: number;
   readonly checkpointing: boolean;
   saves(): SaveStatus;
 

@@ -22,6 +22,7 @@ export const alarmEvents = [
   "backup-unreadable",
   "clearing",
   "clock",
+  "clock-outvoted",
   "command-blocked",
   "control-noop",
   "control-refused",

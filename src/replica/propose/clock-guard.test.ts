@@ -7,7 +7,9 @@ import type { Clock } from "../../base/ports.ts";
 import { openTestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { until } from "../../platform/testing/wait.ts";
-import { ClockGuard, clockGapMsMax, clockStepMsMax } from "./clock-guard.ts";
+import { ClockGuard } from "./clock-guard.ts";
+import { clockGapMsMax, clockStepMsMax } from "./clock-vote.ts";
+import { NodeClock } from "./node-clock.ts";
 
 const hourMs = 3_600_000;
 
@@ -33,14 +35,15 @@ class HandClock implements Clock {
 
 function guardOf(clock: HandClock, last = clock.wall) {
   const alarms: string[] = [];
-  const state = { last, trusted: false };
+  const state = { last };
+  const own = new NodeClock(clock);
   const guard = new ClockGuard({
-    clock,
+    clock: own,
     machineMs: () => state.last,
-    trusted: () => state.trusted,
+    log: null,
     alarm: (_, cause) => void alarms.push((cause as Error).message),
   });
-  return { guard, alarms, state };
+  return { guard, alarms, state, own };
 }
 
 test("clock: a first start, hours of idling and suspend, and small steps are accepted", () => {
@@ -79,6 +82,16 @@ test("clock: a step of hours is refused until it is reversed", () => {
     expect(guard.nowMs()).toBe(clock.wall);
     expect(guard.sound).toBe(true);
   }
+});
+
+test("clock: a suspend of days is accepted, because the time since boot confirms it", () => {
+  const clock = new HandClock();
+  const { guard } = guardOf(clock);
+  guard.nowMs();
+  const awakeMs = clock.monotonicMs();
+  clock.monotonicMs = () => awakeMs;
+  clock.pass(72 * hourMs);
+  expect(guard.nowMs()).toBe(clock.wall);
 });
 
 test("clock: after a small step back, time goes on until the system clock has caught up", () => {
@@ -126,24 +139,24 @@ test("clock: a TTL ends on time after a step back, for reads and for writes", as
   await second.node.close();
 });
 
-test("clock: a start is refused long after or before the last commit, not after a night", () => {
+test("clock: a start is refused long after or before the last commit, not after a month", () => {
   for (const [gap, code] of [
     [clockGapMsMax + 1, "NODE_CLOCK_AHEAD"],
     [-clockStepMsMax - 1, "NODE_CLOCK_BEHIND"],
   ] as const) {
     const clock = new HandClock();
-    const { guard, state } = guardOf(clock, clock.wall - gap);
+    const { guard, state, own } = guardOf(clock, clock.wall - gap);
     expect(() => guard.nowMs()).toThrow(expect.objectContaining({ code }));
-    state.trusted = true;
+    own.confirm();
     expect(guard.nowMs()).toBe(Math.max(clock.wall, state.last));
-    // Later steps are measured from the last accepted time.
-    state.trusted = false;
-    state.last = clock.wall;
     clock.pass(3 * hourMs);
     expect(guard.nowMs()).toBeGreaterThanOrEqual(clock.wall);
+    // The confirmation does not cover a later step.
+    clock.wall += 3 * hourMs;
+    expect(guard.refusal?.code).toBe("NODE_CLOCK_AHEAD");
   }
   const clock = new HandClock();
-  expect(guardOf(clock, clock.wall - 15 * hourMs).guard.nowMs()).toBe(clock.wall);
+  expect(guardOf(clock, clock.wall - clockGapMsMax).guard.nowMs()).toBe(clock.wall);
 });
 
 test("clock: the node serves only reads until CONFIG SET trusts the clock", async () => {
@@ -158,18 +171,22 @@ test("clock: the node serves only reads until CONFIG SET trusts the clock", asyn
   expect(await first.run("get", "k")).toBe("$1\r\nv\r\n");
   clock.wall += 5 * hourMs;
   expect(await first.run("append", "k", "!")).toBe(":2\r\n");
+  await first.run("set", "plain", "v");
   await first.node.close();
-  clock.wall += 100 * hourMs;
+  clock.wall += 1000 * hourMs;
   const second = await openTestNode(disk, {}, clock);
   expect(await second.run("set", "n", "1")).toMatch(
-    /^-ERR \[NODE_CLOCK_AHEAD\] .* 100.0 hours ahead/,
+    /^-ERR \[NODE_CLOCK_AHEAD\] .* 1000.0 hours ahead/,
   );
+  expect(await second.run("get", "k")).toMatch(/^-TRYAGAIN \[EXPIRY_TIME_UNKNOWN\]/);
+  expect(await second.run("get", "plain")).toBe("$1\r\nv\r\n");
   expect(second.alarms).toEqual([expect.stringMatching(/^clock: \[NODE_CLOCK_AHEAD\] /)]);
   expect(second.node.engine.settings.set("clock", "sometimes")).toMatch(/must be/);
   expect(second.node.engine.settings.set("clock", "trusted")).toBeNull();
   expect(await second.run("set", "n", "2")).toBe("+OK\r\n");
+  expect(await second.run("get", "k")).toBe("$-1\r\n");
   await second.node.close();
-  clock.wall -= 100 * hourMs;
+  clock.wall -= 1000 * hourMs;
   const third = await openTestNode(disk, { clock: "trusted" }, clock);
   expect(await third.run("set", "n", "3")).toBe("+OK\r\n");
   await third.node.close();
@@ -182,8 +199,8 @@ test("clock: an idle node commits regularly, for the check of its next start", {
   const clock = new HandClock();
   const first = await openTestNode(disk, {}, clock);
   await first.run("set", "k", "v");
-  for (let hours = 0; hours < 30; hours++) {
-    clock.pass(hourMs);
+  for (let days = 0; days < 40; days++) {
+    clock.pass(24 * hourMs);
     const { appliedIndex } = first.node.status();
     await until(() => first.node.status().appliedIndex > appliedIndex);
   }

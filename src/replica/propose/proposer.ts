@@ -60,6 +60,10 @@ export class Proposer {
   /** Time from the append until the commands were answered, counted per command. */
   readonly durations = new Histogram();
   batches = 0;
+  /** Timestamp of the oldest entry that may still renew a key, or Infinity if there is none. */
+  pendingMs = Infinity;
+  /** The batches of those entries, in order. */
+  private readonly renewing: PendingBatch[] = [];
   private tap: EntryTap | null = null;
   private readonly deps: ProposerDeps;
   private readonly pool = new BatchPool();
@@ -378,7 +382,8 @@ export class Proposer {
   }
 
   /** Writes a timestamp that is greater than the previous one, and not earlier than `nowMs`. */
-  private stamp({ writer }: PendingBatch, nowMs: number): void {
+  private stamp(batch: PendingBatch, nowMs: number): void {
+    const { writer } = batch;
     const now = Math.max(nowMs, this.lastMs);
     this.lastLogical = now === this.lastMs ? this.lastLogical + 1 : 0;
     this.lastMs = now;
@@ -388,6 +393,18 @@ export class Proposer {
     }
     const { workBudget, memory } = this.deps.settings;
     writer.seal(this.lastMs, this.lastLogical, workBudget, memory.valueBytesMax);
+    batch.timeMs = this.lastMs;
+    if (writer.count === batch.removals) return;
+    this.renewing.push(batch);
+    this.pendingMs = this.renewing[0].timeMs;
+  }
+
+  /** Called when the commands of a batch have run, or will not run with its timestamp. */
+  ran(batch: PendingBatch): void {
+    const at = this.renewing.indexOf(batch);
+    if (at < 0) return;
+    this.renewing.splice(at, 1);
+    this.pendingMs = this.renewing.length === 0 ? Infinity : this.renewing[0].timeMs;
   }
 
   private failUnsealed(): void {
@@ -455,6 +472,7 @@ export class Proposer {
 
   /** Called when the batch was applied or answered, or will be proposed again. */
   release(batch: PendingBatch): void {
+    this.ran(batch);
     this.held--;
     assert(this.held >= this.inFlight, "a batch was released twice, or while it was in flight");
     this.growing -= batch.growth.bytes;

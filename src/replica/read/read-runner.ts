@@ -35,6 +35,7 @@ import type { SearchService } from "../search/search-service.ts";
 import type { CommandBlocks } from "../shared/command-blocks.ts";
 import { type ListingDeps, ListingQueue } from "./listing-queue.ts";
 import { ReadBudget } from "./read-budget.ts";
+import { horizonOf, type ReadClock } from "./read-clock.ts";
 import { ReadCommands } from "./read-commands.ts";
 import { type Token, WatchedKeys } from "./watched-keys.ts";
 
@@ -42,6 +43,7 @@ import { type Token, WatchedKeys } from "./watched-keys.ts";
 const lookShare = 1 / 16;
 
 export interface ReadRunnerDeps extends ListingDeps {
+  readonly clock: ReadClock;
   readonly search: SearchService;
   readonly watchdog: Watchdog | null;
   readonly activity: Activity;
@@ -81,7 +83,9 @@ export class ReadRunner implements Reader {
   /** The negative id of the transaction whose reads are running, or 0 if there is none. */
   private transaction = 0;
   private transactions = 0;
+  /** The group's time and `ClockGuard.latestMs`, as read once per event loop tick. */
   private clockMs = 0;
+  private latestMs = 0;
   private readonly turnOver = (): void => {
     this.clockMs = this.turnUnits = 0;
     this.hooks.turnEnded();
@@ -112,15 +116,21 @@ export class ReadRunner implements Reader {
     this.deps.watchdog?.noteProgress?.();
   }
 
-  /** Reads use the time of the newest entry or of the clock, whichever is later. */
   get readTime(): number {
-    return Math.max(this.deps.machine.timeMs, this.nowMs());
+    return this.deps.clock.at(this.nowMs());
+  }
+
+  /** See `horizonOf`. */
+  get horizonMs(): number {
+    return horizonOf(this.readTime, this.latestMs);
   }
 
   /** The current time, read once per event loop tick and shared by all clients' commands. */
   private nowMs(): number {
     if (this.clockMs !== 0) return this.clockMs;
-    this.clockMs = this.deps.clock.nowMs();
+    const { guard } = this.deps.clock;
+    this.clockMs = guard.timeMs;
+    this.latestMs = guard.latestMs;
     this.deps.defer(this.turnOver);
     return this.clockMs;
   }
@@ -135,7 +145,7 @@ export class ReadRunner implements Reader {
   ): boolean {
     const { machine, activity, blocks } = this.deps;
     const { execution } = machine.databases;
-    if (blocks.refusalFor(spec, userName) !== null) return false;
+    if (blocks.refusalFor(spec, userName) !== null || this.horizonMs !== 0) return false;
     const outerWork = activity.enterCommand(workKind.dryRun, spec, userName);
     if (wait !== undefined) this.cold.begin(wait);
     const outer = execution.enter("dry-run", this.readTime);
@@ -296,16 +306,29 @@ export class ReadRunner implements Reader {
     if (refusal !== null) throw commandErrorOf(refusal, "ERR ");
     const outerWork = activity.enterCommand(workKind.read, spec, userName);
     const used = budget === null ? 0 : budget.used;
-    const outer = databases.execution.enter(kind, this.readTime, budget ?? databases.budget);
+    const { readTime } = this;
+    const horizonMs = kind === "read" ? horizonOf(readTime, this.latestMs) : 0;
+    const outer = databases.execution.enter(kind, readTime, budget ?? databases.budget);
     try {
       databases.beginCommand(true, spec.touches !== false && !isQuiet);
       if (budget !== null) payForArguments(budget, spec, args);
+      if (horizonMs !== 0) this.refuseOverdue(horizonMs, spec, context);
       spec.run(context, spec.parse(args), reply);
     } finally {
       activity.leave(outerWork);
       databases.execution.leave(outer);
       if (budget !== null) this.turnUnits += budget.used - used;
     }
+  }
+
+  /** Makes a read whose time is outdated fail at the first overdue deadline. */
+  private refuseOverdue(horizonMs: number, spec: CommandSpec, { listed }: CommandContext): void {
+    const { databases, midEntry } = this.deps.machine;
+    // The reads of a logged transaction take effect at the time of its entry, like its writes.
+    if (midEntry && this.keyEvents.held && this.transaction === 0) return;
+    // A search checks its whole index in advance, because it updates the index and moves cursors.
+    databases.execution.setHorizon(horizonMs, spec.readKind !== "search");
+    for (const expireAt of listed?.scores ?? []) databases.execution.checkDeadline(expireAt);
   }
 
   private park(...attempt: Parameters<ColdReads["park"]>): false {

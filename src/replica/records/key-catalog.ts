@@ -213,7 +213,8 @@ export class NodeKeyCatalog implements KeyCatalog {
     const { nowMs } = this.data;
     const seconds = this.deps.store.expiryOf(physical, 0);
     if (seconds < 0) return null;
-    if (seconds === 0 || (seconds - 1) * 1000 >= nowMs) return true;
+    const { horizonMs } = this.data.resident.execution;
+    if (seconds === 0 || (seconds - 1) * 1000 >= Math.max(nowMs, horizonMs)) return true;
     return seconds * 1000 <= nowMs && seconds < expirySecondsMax ? false : null;
   }
 
@@ -298,8 +299,9 @@ export class NodeKeyCatalog implements KeyCatalog {
     const { resident, ids, nowMs } = this.data;
     if (resident.holds !== "all") return false;
     this.charge(resident.entries.top * slotUnits);
-    eachName(resident.entries, ids[database], nowMs, (buffer, start, end) => {
+    eachName(resident.entries, ids[database], nowMs, (buffer, start, end, expireAt) => {
       this.charge(nameUnits + (end - start) / 2);
+      resident.execution.checkDeadline(expireAt);
       visit(buffer, start, end);
     });
     return true;
@@ -379,15 +381,16 @@ export class NodeKeyCatalog implements KeyCatalog {
     const hash = entries.hashOf(keyspace, buffer, keyStart, valueStart);
     const id = entries.find(hash, keyspace, buffer, keyStart, valueStart);
     if (id !== 0) return this.liveName(id, nowMs);
-    if (root.expireAt !== 0 && root.expireAt <= nowMs) return null;
+    if (root.expireAt !== 0 && resident.hasPassed(root.expireAt, nowMs)) return null;
     this.expireAt = root.expireAt;
     return Buffer.from(buffer.subarray(keyStart, valueStart));
   }
 
   private liveName(id: number, nowMs: number): Buffer | null {
-    const { entries } = this.data.resident;
+    const { entries, execution } = this.data.resident;
     if (!isAlive(entries, id, nowMs)) return null;
     this.expireAt = entries.expireAt(id);
+    execution.checkDeadline(this.expireAt);
     const at = entries.keyAt(id);
     const name = Buffer.allocUnsafe(entries.keyLength(id));
     copyBytes(name, 0, entries.buffer(id), at, at + name.length);

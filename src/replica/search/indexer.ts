@@ -53,7 +53,7 @@ const turnUnits = 200_000;
 const sharedUnitsMax = 10_000_000;
 /** The memory of a deferred key, without its name. */
 const deferredKeyBytes = 128;
-/** If the clock is set back by more than this, expired documents must be indexed again. */
+/** If a follower's time goes back by more than this, expired documents must be indexed again. */
 const clockStepMsMax = 5000;
 /** Writes are delayed once the backlog of their index has not been empty for this long. */
 const lagMsMax = 1000;

@@ -13,7 +13,7 @@ import type { Args } from "../../state/commands/args.ts";
 import { type CommandSpec, isWrite } from "../../state/commands/command.ts";
 import { transactionRefused } from "../../state/commands/errors.ts";
 import { checkForDeletion, deletesDocuments } from "../../state/commands/search/dropindex.ts";
-import { CommandError } from "../../state/keyspace/errors.ts";
+import { CommandError, overdue } from "../../state/keyspace/errors.ts";
 import { discardReply } from "../../state/machine/discard.ts";
 import {
   type IndexHandle,
@@ -197,6 +197,9 @@ export class SearchService implements SearchContext {
   private open(local: LocalIndex): IndexView {
     if (!this.catchUp(local)) throw new IndexNotReady(local.name);
     const index = this.indexOf(local);
+    const { horizonMs } = this.deps.databases.execution;
+    const { earliestMs } = index.documents.deadlines;
+    if (earliestMs <= horizonMs && earliestMs !== Infinity) throw overdue(horizonMs);
     const wait = this.deps.jobs.isSuspended(this.scanJob.name) ? undefined : this.wait;
     const scans = wait === undefined ? null : this.scans.scansOf(wait);
     if (!scans?.length) local.uses++;

@@ -32,3 +32,9 @@ export const notADocument = (): CommandError =>
 export function levelTooLow(command: string): CommandError {
   return new CommandError(`ERR ${new StrongroomError("FEATURE_LEVEL_TOO_LOW", command).explain()}`);
 }
+
+/** The reply to a read that depends on a deadline before `Execution.horizonMs`. */
+export function overdue(horizonMs: number): CommandError {
+  const code = horizonMs === Infinity ? "EXPIRY_TIME_UNKNOWN" : "EXPIRY_UNDECIDED";
+  return new CommandError(`TRYAGAIN ${new StrongroomError(code).explain()}`);
+}

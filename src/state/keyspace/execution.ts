@@ -12,6 +12,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { Budget } from "./budget.ts";
+import { overdue } from "./errors.ts";
 
 export type ModeKind =
   /** No mode has been entered. The time is that of the last batch, and work has no limit. */
@@ -42,6 +43,8 @@ export type CommandExecution = Pick<
 class Mode {
   kind: ModeKind = "idle";
   nowMs = 0;
+  horizonMs = 0;
+  checksDeadlines = false;
   budget: Budget;
   isScripted = false;
   countsHits = false;
@@ -67,8 +70,9 @@ export class Execution {
     const mode = outer.inner;
     mode.kind = kind;
     mode.nowMs = nowMs;
+    mode.horizonMs = 0;
     mode.budget = budget;
-    mode.isScripted = mode.countsHits = mode.notesAccesses = false;
+    mode.isScripted = mode.countsHits = mode.notesAccesses = mode.checksDeadlines = false;
     if (kind === "apply") this.idle.nowMs = nowMs;
     this.mode = mode;
     return outer;
@@ -97,6 +101,26 @@ export class Execution {
   /** The current time as commands see it. It is constant within a mode. */
   get nowMs(): number {
     return this.mode.nowMs;
+  }
+
+  /** The latest that the true time may be during a read whose time is outdated. Otherwise 0. */
+  get horizonMs(): number {
+    return this.mode.horizonMs;
+  }
+
+  /** @param checksDeadlines - False if the command checks its deadlines itself. */
+  setHorizon(horizonMs: number, checksDeadlines: boolean): void {
+    this.mode.horizonMs = horizonMs;
+    this.mode.checksDeadlines = checksDeadlines;
+  }
+
+  /**
+   * Must be called before a read treats a key or a field as unexpired. 0 means no expiry.
+   * @throws CommandError if it may have expired by the horizon.
+   */
+  checkDeadline(expireAt: number): void {
+    const { checksDeadlines, horizonMs, nowMs } = this.mode;
+    if (checksDeadlines && expireAt > nowMs && expireAt <= horizonMs) throw overdue(horizonMs);
   }
 
   get budget(): Budget {

@@ -80,6 +80,42 @@ export interface StorageReport {
   readonly alarms: readonly { readonly member: string; readonly kind: "NOSPACE" | "CORRUPT" }[];
 }
 
+/** What a node says about its wall clock. */
+export interface ClockVote {
+  /** Milliseconds since 1970. */
+  readonly wallMs: number;
+  /**
+   * `stepped` if the clock was set forward by more than an hour while the node was running, and
+   * `confirmed` if an operator has checked it.
+   */
+  readonly wallState?: "stepped" | "confirmed" | undefined;
+}
+
+/** What the authentic liveness records say about the time. */
+export interface ClockBallot {
+  /** The other nodes' clocks, advanced to this moment. A delay can only make one too early. */
+  readonly votes: readonly (ClockVote & {
+    /** True if the node has not renewed its record recently. */
+    readonly isSilent: boolean;
+    /** True for a node of 1.0.0-rc.2 or older, which publishes the highest time it has seen. */
+    readonly isUpperBound: boolean;
+  })[];
+  /** True while a node may be running, but the age of its record is unknown. */
+  readonly isIncomplete: boolean;
+  /** How late this node has seen its own last renewal, in milliseconds. */
+  readonly delayMs: number;
+  /** A time that the group is known to have reached, or 0. */
+  readonly reachedMs: number;
+}
+
+/** The time as this node knows it, in milliseconds since 1970. */
+export interface GroupTime {
+  /** The group's time while this node leads, without the ceiling. Otherwise 0. */
+  leaderMs(): number;
+  readonly timeMs: number;
+  vote(): ClockVote;
+}
+
 export interface ClusterLog extends ReplicatedLog {
   readonly self: Member;
   /** All members of the group, including this one. */
@@ -113,10 +149,8 @@ export interface ClusterLog extends ReplicatedLog {
    * most a few seconds if the shared log is unreachable.
    * @param successor - Incarnation of the node that should become the leader. The others briefly
    *   wait for it.
-   * @param usedMs - The latest time that this node has used. `clockCeilingMs` is lowered to it, so
-   *   the next leader need not start ahead of the wall clock. Defaults to the current ceiling.
    */
-  resign(successor?: string, usedMs?: number): Promise<void>;
+  resign(successor?: string): Promise<void>;
   /**
    * Lowers this node's priority in elections while `isUnfit` returns true. It then leads only if no
    * other node takes over in time, or if the last leader has named it as its successor.
@@ -141,13 +175,16 @@ export interface ClusterLog extends ReplicatedLog {
   /**
    * Keeps the floor of later terms at or above the time of the last applied entry. Otherwise, the
    * ceiling could be below that time, and no key would expire until the wall clock had caught up.
+   * @param time - By default, the log uses this node's wall clock.
    */
-  continueClock(appliedTimeMs: () => number): void;
+  continueClock(appliedTimeMs: () => number, time?: GroupTime): void;
+  readonly clockBallot: ClockBallot;
+  /** Renews the liveness record at once if the group's time is near the ceiling, or above it. */
+  renewClock(timeMs: number): void;
   /**
    * Upper limit for the timestamps of new entries and for the time of reads while this node leads.
    * The next leader's lower limit is not below it. As long as the shared log is reachable, it
-   * advances with the wall clock, or at 15/16 of real time if the wall clock is behind
-   * `clockFloorMs` or was set back.
+   * advances with the group's time.
    */
   readonly clockCeilingMs: number;
   /**

@@ -35,18 +35,18 @@ const checkTimeMax = 20 * time.Second
 func step(state, input, output any) (bool, any) {
 	value := state.(string)
 	call := input.(operation)
+	if strings.HasSuffix(call.Name, "-expiring") {
+		return stepExpiring(value, call, output)
+	}
 	expected, next := apply(value, call)
 	isUnknown := output == nil
-	if call.Name == "get-expiring" && output == "" {
-		return true, ""
-	}
 	return isUnknown || expected == output, next
 }
 
 // Returns the result of an operation, and the value after it.
 func apply(value string, call operation) (result, next string) {
 	switch call.Name {
-	case "get", "get-expiring":
+	case "get":
 		return value, value
 	case "set":
 		return "OK", call.Args[0]

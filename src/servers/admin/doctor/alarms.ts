@@ -70,6 +70,10 @@ const eventAlarms: Readonly<Record<string, readonly [Area, ...Row]>> = {
     "the backup destination refuses reads",
     "allow the node to list and read its objects",
   ],
+  "clock-outvoted": [
+    ...(["service", false, "this node's clock disagrees with those of its group"] as const),
+    "correct the system clock, because a second wrong clock could expire keys early",
+  ],
   "entry-dropped": [
     "service",
     false,

@@ -140,6 +140,7 @@ const cases: readonly Case[] = [
   ["SlowReads", 16, slow("read")],
   ["EventLoopSlow", 11, { nodejs_eventloop_lag_p99_seconds: always(0.2) }],
   ["ConnectionsRefused", 12, { strongroom_connections_rejected_total: "0+1x90" }],
+  ["ClockOutvoted", 6, { 'strongroom_alarms_total{event="clock-outvoted"}': event }],
   ["ClockRefused", 6, { 'strongroom_alarm_codes_total{code="NODE_CLOCK_AHEAD"}': event }],
   ["AuditLogFails", 7, { strongroom_audit_failing: event }],
   ["SearchIndexSuspended", 6, { 'strongroom_search_indexes{state="suspended"}': event }],

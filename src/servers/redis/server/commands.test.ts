@@ -246,7 +246,7 @@ test("commands: TIME does not go back when its two clocks differ", () => {
     [1000, 7.9],
     [900, 8.5],
   ] as const) {
-    clock.nowMs = () => wall;
+    server.engine.timeMs = wall;
     clock.monotonicMs = () => monotonic;
     const [, , seconds = "", , micros = ""] = client.call("time").split("\r\n");
     times.push(Number(seconds) * 1e6 + Number(micros));

@@ -71,6 +71,7 @@ export class FakeEngine implements Engine {
     monitoring: false,
   };
   lastCheckpointMs = 0;
+  timeMs = 1_700_000_000_000;
   checkpointing = false;
   checkpoints: (() => void)[] = [];
   stopped = false;

@@ -140,7 +140,7 @@ export class ResidentSet {
     const flags = entries.flags(id);
     if ((flags & flag.deleted) !== 0) return 0;
     const expireAt = entries.expireAt(id);
-    if (expireAt !== 0 && expireAt <= nowMs) return 0;
+    if (expireAt !== 0 && this.hasPassed(expireAt, nowMs)) return 0;
     entries.setFlags(id, flags | flag.used);
     return id;
   }
@@ -159,7 +159,8 @@ export class ResidentSet {
     }
     const flags = entries.flags(id);
     const expireAt = entries.expireAt(id);
-    if ((flags & flag.deleted) !== 0 || (expireAt !== 0 && expireAt <= nowMs)) return -1;
+    if ((flags & flag.deleted) !== 0 || (expireAt !== 0 && this.hasPassed(expireAt, nowMs)))
+      return -1;
     entries.setFlags(id, flags | flag.used);
     return id;
   }
@@ -194,8 +195,14 @@ export class ResidentSet {
     nowMs: number,
   ): LoadedRoot | null {
     const root = this.source.load(keyspace, buffer, start, end);
-    if (root === null || (root.expireAt !== 0 && root.expireAt <= nowMs)) return null;
+    if (root === null || (root.expireAt !== 0 && this.hasPassed(root.expireAt, nowMs))) return null;
     return root;
+  }
+
+  /** Compares a deadline with the time. @throws the error of `Execution.checkDeadline`. */
+  hasPassed(expireAt: number, nowMs: number): boolean {
+    this.execution.checkDeadline(expireAt);
+    return expireAt <= nowMs;
   }
 
   private load(hash: number, keyspace: number, buffer: Buffer, start: number, end: number): number {

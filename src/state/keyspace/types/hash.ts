@@ -66,7 +66,7 @@ export class StoredHash extends CollectionView implements HashView {
   }
 
   private isDue(expireAt: number): boolean {
-    return expireAt !== 0 && expireAt <= this.nowMs;
+    return expireAt !== 0 && this.resident.hasPassed(expireAt, this.nowMs);
   }
 
   get exists(): boolean {
@@ -271,7 +271,11 @@ export class StoredHash extends CollectionView implements HashView {
     const { number: sortKey } = this.shared;
     sortKey.setAfterScore(this.nowMs);
     scores.find(sortKey.prefix, sortKey.bytes, 0, sortKey.end);
-    return scores.position;
+    const { position } = scores;
+    const { execution } = this.resident;
+    if (execution.horizonMs !== 0 && position < scores.count)
+      execution.checkDeadline(scoreOf(scores.at(position)));
+    return position;
   }
 
   /** Returns copies of the names of up to `max` expired fields. */
@@ -328,7 +332,7 @@ export class StoredHash extends CollectionView implements HashView {
     this.resident.budget.charge(sortingUnits(tree.count, 0));
     tree.walk(0, tree.count, (element) => void times.push(expiryOf(element)));
     const all = [...times.keys()];
-    const timed = all.filter((n) => times[n] > this.nowMs);
+    const timed = all.filter((n) => times[n] !== 0 && !this.isDue(times[n]));
     timed.sort((one, other) => times[one] - times[other] || other - one);
     this.positions = [...timed, ...all.filter((n) => times[n] === 0)];
     return this.positions;

@@ -11,7 +11,7 @@ import { RunningTime } from "../../../base/running-time.ts";
 import { Signal } from "../../../base/signal.ts";
 import { withTimeout } from "../../../base/timeout.ts";
 import { GrpcError } from "../../../platform/net/grpc.ts";
-import type { IndexReport } from "../cluster-log.ts";
+import type { ClockBallot, GroupTime, IndexReport } from "../cluster-log.ts";
 import {
   type ClusterLog,
   type LivenessKeys,
@@ -85,6 +85,9 @@ export class EtcdLog implements ClusterLog {
   private readonly local: LocalMember;
   private readonly channels: ReturnType<typeof openChannels>;
   private readonly changed: Signal;
+  /** Ends the pause between two renewals. */
+  private readonly clockJumped: Signal;
+  private mustRenew = false;
   private readonly tail = new LogTail();
   private readonly runningTime: RunningTime;
   private readonly view: GroupView;
@@ -141,6 +144,7 @@ export class EtcdLog implements ClusterLog {
     this.local = local;
     this.channels = channels;
     this.changed = changed;
+    this.clockJumped = new Signal(scheduler);
     this.view = view;
     this.heartbeat = heartbeat;
     this.observer = observer;
@@ -168,8 +172,9 @@ export class EtcdLog implements ClusterLog {
 
   /** Renews the liveness record of this node until the log is closed. */
   private async beat(): Promise<void> {
-    const { clock, scheduler, limits } = this.options;
+    const { clock, limits } = this.options;
     while (!this.stopped) {
+      this.mustRenew = false;
       const beginMs = clock.monotonicMs();
       let pauseMs = limits.validMs / renewalsPerPeriod;
       this.publishSynced();
@@ -190,8 +195,8 @@ export class EtcdLog implements ClusterLog {
       this.checkStall();
       this.armBusySign();
       this.reportChanges();
-      const leftMs = pauseMs - (clock.monotonicMs() - beginMs);
-      await scheduler.delay(Math.max(retryMs, leftMs));
+      const leftMs = this.mustRenew ? 0 : pauseMs - (clock.monotonicMs() - beginMs);
+      await this.clockJumped.wait(Math.max(retryMs, leftMs));
     }
   }
 
@@ -348,8 +353,8 @@ export class EtcdLog implements ClusterLog {
     return last as LogIndex;
   }
 
-  resign(successor?: string, usedMs?: number): Promise<void> {
-    return this.leadership.resign(this.appender.finished(), successor, usedMs);
+  resign(successor?: string): Promise<void> {
+    return this.leadership.resign(this.appender.finished(), successor);
   }
 
   deferElections(isUnfit: () => boolean): void {
@@ -360,8 +365,20 @@ export class EtcdLog implements ClusterLog {
     this.listeners.push(run);
   }
 
-  continueClock(appliedTimeMs: () => number): void {
+  continueClock(appliedTimeMs: () => number, time?: GroupTime): void {
     this.view.appliedTimeMs = appliedTimeMs;
+    this.heartbeat.time = time ?? null;
+    if (time !== undefined) this.view.groupTimeMs = () => time.timeMs;
+  }
+
+  get clockBallot(): ClockBallot {
+    return this.view.ballotFor(this.local.nodeId);
+  }
+
+  renewClock(timeMs: number): void {
+    if (timeMs + this.options.limits.validMs / 2 <= this.heartbeat.ceilingMs) return;
+    this.mustRenew = true;
+    this.clockJumped.notify();
   }
 
   get clockFloorMs(): number {

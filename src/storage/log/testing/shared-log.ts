@@ -10,8 +10,10 @@ import type { LogIndex } from "../../../base/brand.ts";
 import { StrongroomError } from "../../../base/errors.ts";
 import type { Scheduler } from "../../../base/ports.ts";
 import type {
+  ClockBallot,
   ClusterLog,
   ClusterRoot,
+  GroupTime,
   IndexReport,
   KnownNode,
   LocalMember,
@@ -260,6 +262,7 @@ export class SharedLog implements ClusterLog {
   keptFrom = Number.POSITIVE_INFINITY;
   clockFloorMs = 0;
   private appliedTimeMs = (): number => 0;
+  private time: GroupTime | null = null;
   private readonly group: SharedGroup;
   private readonly local: LocalMember;
   private readonly scheduler: Scheduler;
@@ -417,12 +420,25 @@ export class SharedLog implements ClusterLog {
     this.group.truncate();
   }
 
-  continueClock(appliedTimeMs: () => number): void {
+  continueClock(appliedTimeMs: () => number, time?: GroupTime): void {
     this.appliedTimeMs = appliedTimeMs;
+    this.time = time ?? null;
   }
 
+  get clockBallot(): ClockBallot {
+    const votes = [...this.group.members].flatMap(({ time, local }) =>
+      time === null || local.nodeId === this.local.nodeId
+        ? []
+        : [{ ...time.vote(), isSilent: false, isUpperBound: false }],
+    );
+    return { votes, isIncomplete: false, delayMs: 0, reachedMs: 0 };
+  }
+
+  /** The ceiling of this log always follows the time. */
+  renewClock(): void {}
+
   get clockCeilingMs(): number {
-    return Math.max(this.clockFloorMs, this.nowMs()) + validMs;
+    return Math.max(this.clockFloorMs, this.time?.leaderMs() ?? this.nowMs()) + validMs;
   }
 
   async settled(): Promise<LogIndex> {

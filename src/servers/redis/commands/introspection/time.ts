@@ -5,7 +5,7 @@
 import { command } from "../define.ts";
 
 /**
- * The last time returned. It is derived from two system clocks whose millisecond boundaries differ.
+ * The last time returned. It is derived from two clocks whose millisecond boundaries differ.
  */
 let lastMicros = 0;
 
@@ -15,9 +15,9 @@ export const time = command({
   arity: 1,
   flags: ["loading", "stale", "fast"],
   since: "2.6.0",
-  summary: "Reads this node's clock, in seconds and microseconds",
+  summary: "Reads the time by which keys expire, in seconds and microseconds",
   run: ({ server, reply }) => {
-    const nowMs = server.host.clock.nowMs();
+    const nowMs = server.engine.timeMs;
     const fraction = Math.floor((server.host.clock.monotonicMs() % 1) * 1000);
     const micros = Math.floor(nowMs) * 1000 + fraction;
     // Ignores backward steps of up to 1 ms. A larger step means that the clock was set back.

@@ -6,14 +6,19 @@
  * and its numbers are clamped. See docs/formats/etcd.md.
  * @module
  */
-import type { IndexReport, LivenessKeys, LocalMember } from "../../cluster-log.ts";
+import type { ClockVote, IndexReport, LivenessKeys, LocalMember } from "../../cluster-log.ts";
 import { etcdLogDefaults } from "./limits.ts";
 
 export interface LivenessRecord extends LocalMember {
   /** How long after a renewal the process may serve reads without asking etcd. */
   readonly validMs: number;
-  /** The node's clock at the renewal, in milliseconds since 1970. */
+  /**
+   * Increases with each renewal, and is at least the time that the node has used as the leader, in
+   * milliseconds since 1970. Up to 1.0.0-rc.2, it is also at least the wall clock.
+   */
   readonly clockMs: number;
+  /** Absent up to 1.0.0-rc.2. */
+  readonly vote?: ClockVote | undefined;
   readonly index?: IndexReport | undefined;
 }
 

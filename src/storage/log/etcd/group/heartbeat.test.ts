@@ -87,6 +87,20 @@ test("heartbeat: the clock starts above those of earlier leaders and never goes 
   expect(published()).toBe(time.wallMs);
 });
 
+test("heartbeat: only a leader publishes the group's time, and a resignation ends it", async () => {
+  const time = new FakeTime();
+  const { heartbeat, published } = create(time);
+  await heartbeat.renew();
+  expect(published()).toBe(0);
+  heartbeat.time = { timeMs: 5000, leaderMs: () => 5000, vote: () => ({ wallMs: time.wallMs }) };
+  time.pass(1);
+  heartbeat.raiseClock(4000);
+  await heartbeat.renew();
+  expect(heartbeat.ceilingMs).toBe(5000 + validMs);
+  heartbeat.endClock();
+  expect(heartbeat.ceilingMs).toBe(5000);
+});
+
 /** Returns a renewal that comes after the lease has expired. */
 async function lateRenewal(etcd: ModelEtcd) {
   const { heartbeat } = await followerOn(etcd);

@@ -8,7 +8,7 @@
  */
 import type { LogIndex } from "../../../../base/brand.ts";
 import type { Clock, Random } from "../../../../base/ports.ts";
-import type { IndexReport, LivenessKeys, LocalMember } from "../../cluster-log.ts";
+import type { GroupTime, IndexReport, LivenessKeys, LocalMember } from "../../cluster-log.ts";
 import type { EtcdChannel } from "../client/channel.ts";
 import { type Operation, type RevisionComparison, writtenAt } from "../client/requests.ts";
 import { type GroupKeys, waitsMark } from "../format/keys.ts";
@@ -63,6 +63,9 @@ export class Heartbeat {
   index: (() => IndexReport) | null = null;
   /** Lower limit for the clock of this node when it took over, in milliseconds since 1970. */
   floorMs = 0;
+  /** See `ClusterLog.continueClock`. */
+  time: GroupTime | null = null;
+  private hasStood = false;
   /** A reading of this node's clock, and the monotonic time at which it was taken. */
   private base = { clockMs: 0, monotonicMs: 0 };
   /** The last time used in a term from which this node is resigning. */
@@ -103,16 +106,21 @@ export class Heartbeat {
     return interrupted ? nowMs : this.resumedMs;
   }
 
-  /** This node's clock, which follows the wall clock but never goes backwards. */
+  /**
+   * The time that this node publishes, which never goes backwards. Hazard: the next leader starts
+   * above it, so it must not follow the wall clock of a node that does not lead.
+   */
   private get clockMs(): number {
     const { clock } = this.deps;
     const elapsedMs = clock.monotonicMs() - this.base.monotonicMs;
     const leastMs = this.base.clockMs + elapsedMs * catchUpSpeed;
-    return Math.ceil(Math.max(clock.nowMs(), leastMs));
+    const usedMs = this.time?.leaderMs() ?? (this.hasStood ? clock.nowMs() : 0);
+    return Math.ceil(Math.max(usedMs, leastMs));
   }
 
   /** Call before this node takes over. From then on, its clock is at least `floorMs`. */
   raiseClock(floorMs: number): void {
+    this.hasStood = true;
     this.floorMs = Math.max(this.floorMs, floorMs);
     const clockMs = Math.max(this.clockMs, floorMs);
     this.base = { clockMs, monotonicMs: this.deps.clock.monotonicMs() };
@@ -120,11 +128,11 @@ export class Heartbeat {
   }
 
   /**
-   * Call before this node resigns. Until the next takeover, `ceilingMs` stays at `usedMs`, and each
-   * renewal publishes at least that time.
+   * Call before this node resigns. Until the next takeover, `ceilingMs` stays at the present
+   * time, so that the next leader need not start ahead. Each renewal publishes at least that time.
    */
-  endClock(usedMs: number): void {
-    const endMs = Math.min(usedMs, this.ceilingMs);
+  endClock(): void {
+    const endMs = Math.min(this.time?.leaderMs() || Infinity, this.ceilingMs);
     this.raiseClock(endMs);
     this.endMs = endMs;
   }
@@ -154,7 +162,8 @@ export class Heartbeat {
     const sent = { monotonicMs, wallMs, clockMs };
     const key = keys.liveness(this.incarnation);
     const index = this.index?.();
-    const value = encodeLiveness(key, { ...self, validMs, clockMs, index }, livenessKeys);
+    const vote = this.time?.vote() ?? { wallMs: Math.floor(wallMs) };
+    const value = encodeLiveness(key, { ...self, validMs, clockMs, vote, index }, livenessKeys);
     return { sent, put: { kind: "put", key, value } };
   }
 

@@ -21,10 +21,11 @@ const validMs = 2000;
 function watch(clock = systemClock, livenessKeys: LivenessKeys | null = null) {
   const view = new GroupView(clock, { incarnation: "c".repeat(32) }, livenessKeys);
   const at = (modRevision: number) => ({ createRevision: 1, modRevision });
-  const renew = (incarnation: string, clockMs: number, revision: number): void => {
+  const renew = (incarnation: string, clockMs: number, revision: number, more = {}): void => {
     const key = keys.liveness(incarnation);
     const liveness = { nodeId: "n", peerAddress: "h:1", clientAddress: "h:2", validMs, clockMs };
-    view.livenessChanged({ key, value: encodeLiveness(key, liveness, null), ...at(revision) });
+    const value = encodeLiveness(key, { ...liveness, ...more }, null);
+    view.livenessChanged({ key, value, ...at(revision) });
   };
   const name = (value: string, revision: number): void =>
     view.leaderChanged({ key: keys.leader, value: Buffer.from(value), ...at(revision) });
@@ -50,6 +51,41 @@ test("view: a leader that goes without a last renewal keeps its whole period", (
   view.livenessRecords.delete(a);
   name("", 3);
   expect(view.newestClockMs).toBe(10_000 + validMs);
+});
+
+test("view: neither a follower's wall clock nor an implausible one raises the next leader", () => {
+  const { view, renew } = watch({ ...systemClock, nowMs: () => 10_000, monotonicMs: () => 0 });
+  renew(b, 200_000, 3);
+  expect(view.newestClockMs).toBe(10_000 + validMs);
+  renew(a, 3_600_000, 4);
+  expect(view.newestClockMs).toBe(10_000 + validMs);
+});
+
+test("view: a leader's clock is ignored if only this node's wrong clock supports it", () => {
+  const { view, renew } = watch();
+  view.appliedTimeMs = view.groupTimeMs = () => 9000;
+  renew(a, Date.now(), 3);
+  expect(view.newestClockMs).toBe(9000);
+});
+
+test("view: an old record has no vote, and a silent node keeps its own for an hour", () => {
+  let elapsedMs = 0;
+  const clock = { ...systemClock, nowMs: () => 1e9 + elapsedMs, monotonicMs: () => elapsedMs };
+  const view = new GroupView(clock, { incarnation: "c".repeat(32) }, null);
+  const key = keys.liveness(a);
+  const voting = (wallMs: number, modRevision: number) => {
+    const value = encodeLiveness(key, { ...record, vote: { wallMs } }, null);
+    return { key, value, createRevision: 1, modRevision };
+  };
+  view.load({ leader: undefined, lost: undefined, livenessRecords: [voting(5, 1)], synced: [] });
+  expect(view.ballotFor("own")).toMatchObject({ votes: [], isIncomplete: true });
+  elapsedMs = 2 * validMs;
+  expect(view.ballotFor("own")).toMatchObject({ votes: [], isIncomplete: false });
+  view.livenessChanged(voting(7, 2));
+  elapsedMs += 3_600_000;
+  expect(view.ballotFor("own").votes).toMatchObject([{ wallMs: 3_600_007, isSilent: true }]);
+  elapsedMs++;
+  expect(view.ballotFor("own").votes).toEqual([]);
 });
 
 /** This node's clock is ten minutes behind the log, whose last entry has the time 9,000. */
@@ -78,7 +114,16 @@ test("view: it continues from the log if the leader's record is implausible or f
   renew(a, 400_000, 3);
   expect(view.newestClockMs).toBe(9000);
   const requiringMac = { report() {} } as unknown as LivenessKeys;
-  expect(watchFromBehind(requiringMac).view.newestClockMs).toBe(9000);
+  const forged = watchFromBehind(requiringMac);
+  forged.renew(a, 400_000, 3, { vote: { wallMs: 400_000 } });
+  expect(forged.view.newestClockMs).toBe(9000);
+  expect(forged.view.ballotFor("own").votes).toEqual([]);
+});
+
+test("view: it continues from a leader that has used the group's time, however old the log", () => {
+  const { view, renew } = watchFromBehind();
+  renew(a, 400_000, 3, { vote: { wallMs: 0 } });
+  expect(view.newestClockMs).toBe(400_000);
 });
 
 function keysWith(secret: string): LivenessKeys {

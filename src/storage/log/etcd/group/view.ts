@@ -8,7 +8,7 @@
 import type { LogIndex } from "../../../../base/brand.ts";
 import { StrongroomError } from "../../../../base/errors.ts";
 import type { Clock } from "../../../../base/ports.ts";
-import type { LivenessKeys, Member } from "../../cluster-log.ts";
+import type { ClockBallot, ClockVote, LivenessKeys, Member } from "../../cluster-log.ts";
 import type { KeyValue } from "../client/responses.ts";
 import { nameIn, waitsMark } from "../format/keys.ts";
 import { checkLiveness, decodeLiveness, type LivenessRecord } from "../format/liveness.ts";
@@ -31,13 +31,19 @@ interface SeenLiveness extends LivenessRecord {
 /** A liveness record is considered silent after this multiple of the lease duration. */
 export const silenceFactor = 1.1;
 
-/** The furthest that a liveness record can push this node's clock ahead of its wall clock. */
+/** A time in a liveness record that is further ahead of this node's wall clock needs proof. */
 const clockAheadMsMax = 300_000;
+/** A silent node keeps its vote this long, so that its failure leaves no wrong clock on its own. */
+const voteKeptMs = 3_600_000;
 /**
  * Nodes learn about a new peer key at different times, so a member has a grace period of this long,
  * plus `validMs`.
  */
 const rotationMs = 3000;
+
+interface SeenVote extends ClockVote, Pick<SeenLiveness, "seenMs" | "validMs"> {
+  readonly isUpperBound: boolean;
+}
 
 interface SilenceOptions {
   /** How much later than the original a copy of a record may change. */
@@ -55,16 +61,21 @@ export class GroupView {
   readonly livenessRecords = new Map<string, SeenLiveness>();
   /** Index up to which the store of an incarnation is durable; -1 while its node is waiting. */
   readonly synced = new Map<string, number>();
-  /** The latest time in another node's liveness record, or that an earlier leader may have used. */
+  /** The latest time that another node may have used as the leader. */
   private clockMs = 0;
+  /** By node id. */
+  private readonly votes = new Map<string, SeenVote>();
+  /** See `ClockBallot.delayMs`. */
+  private echoDelayMs = 0;
   /**
    * The liveness record that the `leader` key last referred to, and the upper limit of its clock.
    */
   private named = { incarnation: "", ceilingMs: 0 };
   /** The last authentic record of another leader, with `validMs` 0 if it has resigned. */
-  private lastLeader: Pick<SeenLiveness, "clockMs" | "validMs" | "seenMs"> | null = null;
+  private lastLeader: Pick<SeenLiveness, "clockMs" | "vote" | "validMs" | "seenMs"> | null = null;
   /** See `ClusterLog.continueClock`. */
   appliedTimeMs = (): number => 0;
+  groupTimeMs = (): number => Infinity;
   private readonly keys: LivenessKeys | null;
   private readonly clock: Clock;
   private readonly delayMs: number;
@@ -96,7 +107,7 @@ export class GroupView {
     const names = new Set(found.livenessRecords.map(({ key }) => nameIn(key)));
     for (const name of this.livenessRecords.keys())
       if (!names.has(name)) this.livenessRecords.delete(name);
-    for (const entry of found.livenessRecords) this.livenessChanged(entry);
+    for (const entry of found.livenessRecords) this.livenessChanged(entry, false);
     this.leaderChanged(found.leader);
     this.synced.clear();
     for (const entry of found.synced) this.syncedChanged(entry);
@@ -113,7 +124,7 @@ export class GroupView {
     else if (this.lastLeader !== null) this.lastLeader = { ...this.lastLeader, validMs: 0 };
     this.named = { incarnation, ceilingMs: 0 };
     const liveness = this.livenessRecords.get(incarnation);
-    if (liveness !== undefined) this.noteClock(incarnation, liveness);
+    if (liveness !== undefined) this.noteClock(incarnation, liveness, liveness.isMember);
     if (liveness?.isMember) this.noteLeader(incarnation, liveness);
   }
 
@@ -121,7 +132,8 @@ export class GroupView {
     this.lastLeader = incarnation === this.self.incarnation ? null : record;
   }
 
-  livenessChanged({ key, value, createRevision, modRevision }: KeyValue): void {
+  /** @param isEvent - False if the value was read, and may have been written long ago. */
+  livenessChanged({ key, value, createRevision, modRevision }: KeyValue, isEvent = true): void {
     const incarnation = nameIn(key);
     const before = this.livenessRecords.get(incarnation);
     const isKnown = before?.modRevision === modRevision;
@@ -143,7 +155,9 @@ export class GroupView {
     this.livenessRecords.set(incarnation, { ...(stays ? before : record), ...seen });
     if (verdict === "unsigned" || (!isProved && !mayRotate))
       keys?.report(new StrongroomError("CLUSTER_LIFE_REFUSED", `liveness record ${incarnation}`));
-    this.noteClock(incarnation, record);
+    this.noteClock(incarnation, record, isProved);
+    const isRecent = !isKnown && (isEvent || before !== undefined);
+    if (isProved) this.noteVote(incarnation, record, isRecent);
     if (isProved && incarnation === this.named.incarnation)
       this.noteLeader(incarnation, { ...record, seenMs });
   }
@@ -152,26 +166,67 @@ export class GroupView {
    * Only a leader uses times after its last renewal. Hazard: a limit that is higher than necessary
    * puts the next leader ahead of the wall clock, so keys expire early.
    */
-  private noteClock(incarnation: string, { clockMs, validMs }: LivenessRecord): void {
+  private noteClock(incarnation: string, record: LivenessRecord, isProved: boolean): void {
     if (incarnation === this.self.incarnation) return;
+    const { clockMs, validMs } = record;
+    // Any other record may show a wall clock that the group has never accepted.
+    const isGroupTime = isProved && record.vote !== undefined;
     const mostMs = this.clock.nowMs() + clockAheadMsMax;
-    if (clockMs > mostMs)
+    if (clockMs > mostMs && !isGroupTime)
       this.keys?.report(
         new StrongroomError("CLUSTER_CLOCK_AHEAD", `liveness record ${incarnation}`),
       );
-    this.clockMs = Math.max(this.clockMs, Math.min(clockMs, mostMs));
+    if (clockMs > mostMs) return;
     const { named } = this;
-    if (incarnation === named.incarnation)
-      named.ceilingMs = Math.max(named.ceilingMs, Math.min(clockMs + validMs, mostMs));
+    const isNamed = incarnation === named.incarnation;
+    if (isNamed) named.ceilingMs = Math.max(named.ceilingMs, Math.min(clockMs + validMs, mostMs));
+    if (isNamed || isGroupTime) this.clockMs = Math.max(this.clockMs, clockMs);
   }
 
   /**
-   * An upper bound for every other leader's clock, in milliseconds since 1970, unless that clock
-   * was more than `clockAheadMsMax` ahead of both this node's and the last entry's.
+   * Hazard: the record of a killed process stays in etcd, and would vote for the time of its death.
+   * @param isRecent - False if the record's age is unknown. It can then only agree with this node.
+   */
+  private noteVote(incarnation: string, record: LivenessRecord, isRecent: boolean): void {
+    const { nodeId, validMs, vote } = record;
+    const ownMs = this.clock.nowMs();
+    const wallMs = vote?.wallMs ?? record.clockMs;
+    if (incarnation === this.self.incarnation) {
+      this.echoDelayMs = Math.max(0, ownMs - wallMs);
+      return;
+    }
+    if (!isRecent && (this.votes.has(nodeId) || Math.abs(wallMs - ownMs) > validMs)) return;
+    const seen = { seenMs: this.clock.monotonicMs(), validMs, isUpperBound: vote === undefined };
+    this.votes.set(nodeId, { ...vote, wallMs: isRecent ? wallMs : ownMs, ...seen });
+  }
+
+  /** See `ClusterLog.clockBallot`. */
+  ballotFor(ownId: string): ClockBallot {
+    const nowMs = this.clock.monotonicMs();
+    const isSilent = (seenMs: number, validMs: number): boolean =>
+      nowMs - seenMs > silenceFactor * validMs;
+    for (const [nodeId, { seenMs }] of this.votes)
+      if (nodeId === ownId || nowMs - seenMs > voteKeptMs) this.votes.delete(nodeId);
+    const votes = [...this.votes.values()].map(({ seenMs, validMs, ...vote }) => ({
+      ...vote,
+      wallMs: vote.wallMs + nowMs - seenMs,
+      isSilent: isSilent(seenMs, validMs),
+    }));
+    const isIncomplete = [...this.livenessRecords.values()].some(
+      ({ isMember, nodeId, provedMs, validMs }) =>
+        isMember && nodeId !== ownId && !this.votes.has(nodeId) && !isSilent(provedMs, validMs),
+    );
+    return { votes, isIncomplete, delayMs: this.echoDelayMs, reachedMs: this.provenClockMs };
+  }
+
+  /**
+   * An upper bound for every other leader's clock, in milliseconds since 1970. A time without proof
+   * is ignored if it is more than `clockAheadMsMax` ahead of this node's clock or the group's time.
    */
   get newestClockMs(): number {
     const newestMs = Math.max(this.clockMs, this.named.ceilingMs);
-    return Math.max(Math.min(newestMs, this.clock.nowMs() + clockAheadMsMax), this.provenClockMs);
+    const mostMs = Math.min(this.clock.nowMs(), this.groupTimeMs()) + clockAheadMsMax;
+    return Math.max(newestMs > mostMs ? 0 : newestMs, this.provenClockMs);
   }
 
   /**
@@ -182,7 +237,8 @@ export class GroupView {
   private get provenClockMs(): number {
     const appliedMs = this.appliedTimeMs();
     const last = this.lastLeader;
-    if (last === null || last.clockMs > appliedMs + clockAheadMsMax) return appliedMs;
+    if (last === null) return appliedMs;
+    if (last.vote === undefined && last.clockMs > appliedMs + clockAheadMsMax) return appliedMs;
     const elapsedMs = Math.floor(this.clock.monotonicMs() - last.seenMs);
     return Math.max(appliedMs, last.clockMs + Math.min(last.validMs, elapsedMs));
   }

@@ -270,14 +270,13 @@ export class EtcdLeader {
    * @param finished - Resolves when the appends in progress have finished. They are given a few
    *   seconds.
    * @param successor - Incarnation of the node that should lead.
-   * @param usedMs - The latest time that this node has used. Default: its ceiling.
    */
-  async resign(finished: Promise<void>, successor?: string, usedMs = Infinity): Promise<void> {
+  async resign(finished: Promise<void>, successor?: string): Promise<void> {
     const { term } = this;
     if (term === 0) return;
     const { clock, scheduler, heartbeat, validMs } = this.deps;
     this.resigning = true;
-    heartbeat.endClock(usedMs);
+    heartbeat.endClock();
     await withTimeout(scheduler, retryDeadlineMs, finished);
     if (this.term !== term) return;
     this.restsUntilMs = clock.monotonicMs() + validMs;

@@ -115,7 +115,7 @@ export class KeyMover {
     const payload = readValue(server, dump, db, Args.of(key)) as Buffer | null;
     if (payload === null) return again ? { key, token, command: ["DEL", key] } : null;
     const expireAt = readValue(server, pexpiretime, db, Args.of(key)) as number;
-    const left = Math.max(1, expireAt - Math.floor(server.host.clock.nowMs()));
+    const left = Math.max(1, expireAt - server.engine.timeMs);
     const command: Word[] = ["RESTORE", key, expireAt < 0 ? "0" : String(left), payload];
     if (again || this.request.replaces) command.push("REPLACE");
     return { key, token, command };
