@@ -100,6 +100,8 @@ export interface OpenOptions extends Partial<Pick<NodeOptions, SharedOption>> {
    * Erase deleted data from all files within this time: milliseconds, or a string such as `30d`.
    */
   readonly eraseWithin?: number | string;
+  /** Verify the whole store this often: milliseconds, or a string such as `7d` (the default). */
+  readonly scrubInterval?: number | string;
   /**
    * Retention period for point-in-time recovery: milliseconds, or a string such as `7d` (the
    * default).
@@ -352,10 +354,15 @@ export async function open(options: OpenOptions): Promise<Strongroom> {
 }
 
 async function openPlaced(options: Placed, temporary: TemporaryPlace | null): Promise<Strongroom> {
-  const { kek = [], auditLog: _, backupKeep, eraseWithin, lockWithoutKek, ...rest } = options;
-  const eraseWithinMs = eraseWithin === undefined ? undefined : msOf(eraseWithin);
-  const backupKeepMs = backupKeep === undefined ? undefined : msOf(backupKeep);
-  const lockWithoutKekMs = lockWithoutKek === undefined ? undefined : msOf(lockWithoutKek);
+  const { kek = [], auditLog: _, ...others } = options;
+  const { backupKeep, eraseWithin, lockWithoutKek, scrubInterval, ...rest } = others;
+  const ms = (value?: string | number) => (value === undefined ? undefined : msOf(value));
+  const durations = {
+    backupKeepMs: ms(backupKeep),
+    eraseWithinMs: ms(eraseWithin),
+    lockWithoutKekMs: ms(lockWithoutKek),
+    scrubIntervalMs: ms(scrubInterval),
+  };
   const { promise: locked, resolve: revoked } = Promise.withResolvers<StrongroomError>();
   const needsKek = temporary !== null && kek.length === 0 && options.encryption !== "off";
   const keks = needsKek ? temporary.keks : [kek].flat();
@@ -364,7 +371,7 @@ async function openPlaced(options: Placed, temporary: TemporaryPlace | null): Pr
   const event = { event: "node", what: "start", ...caller } as const;
   try {
     const node = await openNode(
-      { ...defaults(), ...rest, keks, backupKeepMs, eraseWithinMs, lockWithoutKekMs },
+      { ...defaults(), ...rest, keks, ...durations },
       { audit, revoked, shutdown: refuseShutdown, ...(needsKek && { openKek: temporary.openKek }) },
     );
     const { nodeId, clusterId } = node.status();

@@ -124,7 +124,15 @@ groups:
           severity: critical
         annotations:
           summary: 'Store segments are corrupted or unreadable'
-          description: 'Keep the directory, restore a backup to another one, and compare them'
+          description: 'Keep the directory. A cluster member repairs itself; `strongroom health` says what it waits for. See docs/operations/corruption.md'
+      - alert: StrongroomCorruptionFound
+        expr: 'increase(strongroom_alarms_total{event=~"store-corrupted|store-repaired|log-entry-corrupted"}[1h]) > 0'
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A disk has corrupted the store or a log entry, even if it has been repaired since'
+          description: 'Check the disk, and who can write to it. See docs/operations/corruption.md'
       - alert: StrongroomNotEncrypted
         expr: 'strongroom_encryption_enabled == 0'
         for: 1h

@@ -18,6 +18,7 @@ export interface BackupReplica
     | "storageKeys"
     | "flusher"
     | "space"
+    | "scrubber"
     | "control"
     | "machine"
     | "databases"

@@ -125,6 +125,7 @@ function nodeOptions(settings: Settings): NodeOptions {
     rotateOnStartup: settings["rotate-on-startup"],
     eraseWithinMs: settings["erase-within"],
     lockWithoutKekMs: settings["lock-without-kek"],
+    scrubIntervalMs: settings["scrub-interval"],
     flushBytes: settings["flush-bytes"],
     flushIntervalMs: settings["flush-interval-ms"],
     skipEntry: settings["skip-entry"],

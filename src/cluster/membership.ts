@@ -34,6 +34,7 @@ import { type GroupCalls, groupCallsOf, RemoteSide, slotCalls } from "./slots/gr
 import { SlotMigrations } from "./slots/slot-migrations.ts";
 import { LeaderSpread } from "./spread-leaders.ts";
 import { finalRefusals, StorageRegistration } from "./storage-registration.ts";
+import { addStoreRepairJob } from "./store-repair.ts";
 import type { ClusterTrust } from "./trust.ts";
 import { behindEntriesMax, UnreachedLeader } from "./unreached-leader.ts";
 
@@ -115,6 +116,7 @@ export class Membership implements ClusterRole {
         replica.executor.waiting ||
         this.refusesWrites ||
         replica.search.isRebuilding ||
+        replica.scrubber.isCorrupted ||
         replica.indexBudget.isTooSmall,
     );
     const serves = (): boolean => this.leads && this.leadership.serves && this.follows;
@@ -323,6 +325,7 @@ export class Membership implements ClusterRole {
     if (to === null || !this.leadership.serves || this.slotMigrations?.isBusy === true) return;
     const appliedMin = machine.appliedIndex - behindEntriesMax;
     const status = await this.writerStatus(to);
+    if ((status?.scrub?.corruptedSegments ?? 0) > 0) return;
     // A named successor takes over immediately, even if it cannot answer queries yet.
     if (status !== null && status.appliedIndex >= appliedMin && status.rebuildsSearch !== true)
       await this.leadership.resign(to.incarnation);
@@ -406,8 +409,12 @@ export class Membership implements ClusterRole {
 
   /** Sets the callback that reopens the replica when the node has to stop following the log. */
   reopenWith(rejoin: () => Promise<void>): void {
-    this.rejoin = rejoin;
-    void this.leadership.ended.then(() => (this.mustReopen ? rejoin() : null));
+    const { replica, log, leadership } = this;
+    // A halt may occur while a repair is closing the replica.
+    let rejoining: Promise<void> | null = null;
+    this.rejoin = () => (rejoining ??= rejoin());
+    void leadership.ended.then(() => (this.mustReopen ? this.reopen() : null));
+    addStoreRepairJob(replica, log, (successor) => leadership.resign(successor));
   }
 
   async reopen(): Promise<void> {

@@ -12,7 +12,7 @@ import type { Position } from "../control/positions.ts";
 import { KeyRequests } from "../key-management/requests.ts";
 import { Rotation } from "../key-management/rotation.ts";
 import { durableCall, type PositionSource, positionCall } from "../replica/api/ask-positions.ts";
-import type { DigestReport } from "../replica/api/doctor-api.ts";
+import type { DigestReport, KeyRange } from "../replica/api/doctor-api.ts";
 import { definePeerCall } from "../replica/api/peer-call.ts";
 import type { HeldFiles, SnapshotNeed, SnapshotSource } from "../replica/api/peer-network.ts";
 import type { PositionReport } from "../replica/api/recovery-api.ts";
@@ -33,7 +33,15 @@ import { hasNoEpochs } from "./storage-registration.ts";
 export const digestCall = definePeerCall(
   "digest",
   { idempotent: true },
-  (service: PeerService, index: number) => service.digest(index),
+  (service: PeerService, index: number) => service.digest(index, { number: 0, count: 1 }),
+);
+
+/** Like `digestCall`, for a range of the keys. Versions up to 1.0.0-rc.2 do not serve it. */
+export const rangeDigestCall = definePeerCall(
+  "range-digest",
+  { idempotent: true },
+  (service: PeerService, { index, range }: { index: number; range: KeyRange }) =>
+    service.digest(index, range),
 );
 
 /** The node's keyring document, in the form that a leader writes to etcd. */
@@ -46,7 +54,14 @@ export const keyringCall = definePeerCall(
   },
 );
 
-export const serviceCalls = [positionCall, durableCall, digestCall, keyringCall, adoptCall];
+export const serviceCalls = [
+  positionCall,
+  durableCall,
+  digestCall,
+  rangeDigestCall,
+  keyringCall,
+  adoptCall,
+];
 
 /** A restore ends by rotating the peer key, and every recovery begins a new session. */
 export function isFreshlyRestored(replica: Replica): boolean {
@@ -66,7 +81,8 @@ export class PeerService implements PositionSource, SnapshotSource {
   /** Null unless the node is waiting or about to join its group. */
   waiting: Waiting | null = null;
   private readonly secret: Uint8Array;
-  private running: RunningDigest | null = null;
+  /** The most recently requested one first. Two operators may be comparing different ranges. */
+  private running: RunningDigest[] = [];
 
   /** @param secret - Shared by the members. Snapshots are encrypted under a key derived from it. */
   constructor(replica: Replica, secret: Uint8Array) {
@@ -105,11 +121,17 @@ export class PeerService implements PositionSource, SnapshotSource {
     return state.isServing && state.fault === null && entryGuard.omittedFrom === 0;
   }
 
-  async digest(index: number): Promise<DigestReport> {
-    if (!Number.isSafeInteger(index)) throw new StrongroomError("PEER_REFUSED", "no index");
+  async digest(index: number, { number, count }: KeyRange): Promise<DigestReport> {
+    if (![index, number, count].every(Number.isSafeInteger) || number < 0 || number >= count)
+      throw new StrongroomError("PEER_REFUSED", "no index or range");
     if (!this.follows) throw this.replica.state.fault ?? new StrongroomError("PEER_BEHIND");
-    if (this.running?.hasEnded !== false) this.running = new RunningDigest(this.replica);
-    return this.running.report(index);
+    const all = this.running.filter(({ hasEnded }) => !hasEnded);
+    const digest =
+      all.find(({ range }) => range.number === number && range.count === count) ??
+      new RunningDigest(this.replica, { number, count });
+    this.running = [digest, ...all.filter((one) => one !== digest)];
+    for (const old of this.running.splice(2)) old.stop();
+    return digest.report(index);
   }
 
   async durable(): Promise<LogIndex> {
@@ -122,10 +144,8 @@ export class PeerService implements PositionSource, SnapshotSource {
     return store.durable.appliedIndex as LogIndex;
   }
 
-  async *snapshot(
-    { from, position, wantsSize }: SnapshotNeed,
-    held: HeldFiles,
-  ): AsyncGenerator<Buffer> {
+  async *snapshot(need: SnapshotNeed, held: HeldFiles): AsyncGenerator<Buffer> {
+    const { from, position } = need;
     const { replica, secret } = this;
     if (!this.follows || replica.machine.appliedIndex < from - 1 || !replica.contains(position))
       throw new StrongroomError("PEER_BEHIND", `at entry ${replica.machine.appliedIndex}`);
@@ -141,7 +161,7 @@ export class PeerService implements PositionSource, SnapshotSource {
     );
     if (replica.storageKeys.mayWrite || replica.store.durable.appliedIndex < indexMin)
       await replica.flusher.flush();
-    for await (const chunk of sendSnapshot(replica, secret, held, wantsSize)) {
+    for await (const chunk of sendSnapshot(replica, secret, held, need)) {
       replica.entryGuard.noteSnapshotSent();
       yield chunk;
     }

@@ -34,11 +34,13 @@ import type { ClusterLog, KnownNode, Member } from "../storage/log/cluster-log.t
 import { awaitsRecovery } from "../storage/log/cluster-recovery.ts";
 import { compareReplicas } from "./doctor/comparison.ts";
 import { directoryViewCall, examineNodes } from "./doctor/examination.ts";
+import { RangeComparison } from "./doctor/ranges.ts";
+import { keyCountOf, rangeKeys } from "./doctor/running-digest.ts";
 import { syncUsers, usersProblem } from "./group-users.ts";
 import { fenceGroup, requireCurrentHome } from "./homes.ts";
 import { NodeMachines } from "./machines/machines.ts";
 import type { Membership } from "./membership.ts";
-import { digestCall, type PeerService } from "./peer-service.ts";
+import { digestCall, type PeerService, rangeDigestCall } from "./peer-service.ts";
 import { Recovery } from "./recovery/recovery.ts";
 import { removeGroup } from "./remove-group.ts";
 import { differences } from "./slots/environment.ts";
@@ -64,6 +66,7 @@ export class MemberView implements ClusterMembership {
   /** Answers calls from other nodes. Null until this node has opened its keys. */
   service: PeerService | null = null;
   private readonly recovery: Recovery;
+  private readonly comparison = new RangeComparison();
   private readonly root: ClusterParts["root"];
   private readonly trust: ClusterTrust;
   private present: ClusterLog | null = null;
@@ -170,11 +173,20 @@ export class MemberView implements ClusterMembership {
   }
 
   compare(): Promise<Comparison> {
-    return compareReplicas({
-      members: this.newest.filter(({ alive, waits }) => alive && waits !== true),
-      digest: (member, index) => this.peers.atNode(member, digestCall, index),
-      scheduler: this.own.replica.node.scheduler,
-    });
+    const { replica } = this.own;
+    const { clock, scheduler } = replica.node;
+    const keys = this.mayReadLocally ? keyCountOf(replica) : replica.store.liveRecords([]);
+    const count = Math.max(1, Math.ceil(keys / rangeKeys));
+    return this.comparison.step(clock, count, (range) =>
+      compareReplicas({
+        members: this.newest.filter(({ alive, waits }) => alive && waits !== true),
+        digest: (member, index) =>
+          range.count === 1
+            ? this.peers.atNode(member, digestCall, index)
+            : this.peers.atNode(member, rangeDigestCall, { index, range }),
+        scheduler,
+      }),
+    );
   }
 
   /** Lists one member per node. After a restart, etcd briefly lists the node twice. */

@@ -4,8 +4,8 @@
  * a limited rate, so that clients do not have to wait. It does not cover data written after it
  * started.
  *
- * Its only side effect is to flush and close the current segment first, so that the latest
- * records can be read.
+ * It flushes and closes the current segment first, so that the latest records can be read. A
+ * segment that fails is left to the scrubber, which confirms the corruption and starts a repair.
  * @module
  */
 import { equalBytes } from "../base/bytes.ts";
@@ -140,16 +140,20 @@ class Verification {
         const { number } = segment.header;
         if (seen.has(number) || segment.leaving) continue;
         seen.add(number);
-        const name = `segment ${number}`;
+        const found = (place: string, error: unknown): void => {
+          store.suspects.add(number);
+          this.found(`segment ${number}${place}`, error);
+        };
         try {
           yield* store.verify(segment, {
+            omitsEntries: true,
             record: () => {
               this.records++;
             },
-            failed: (offset, error) => this.found(`${name} at offset ${offset}`, error),
+            failed: (offset, error) => found(` at offset ${offset}`, error),
           });
         } catch (error) {
-          if (!segment.leaving) this.found(name, error);
+          if (!segment.leaving) found("", error);
         }
       }
   }

@@ -41,6 +41,8 @@ export interface KeyMaterialDeps extends KeySources {
    * Opens the directory read-only, possibly on a read-only disk. It must already hold a database.
    */
   readonly reading?: boolean;
+  /** The folder that stands in for a store that does not open. */
+  readonly store?: string;
 }
 
 export interface KeyMaterial {
@@ -119,7 +121,7 @@ export async function openKeyMaterial(
       const { document } = plan.keyringFile;
       const { store, log } = keyringGroup(dataDir);
       requireCluster(options, document);
-      checkCluster(document, clusterOfStore(disk, store));
+      checkCluster(document, clusterOfStore(disk, deps.store ?? store));
       checkCluster(document, clusterOfLog(disk, log));
       await unwrapInto(keystore, document, deps);
       const keeper = new KeyringFileKeeper(

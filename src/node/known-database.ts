@@ -334,6 +334,10 @@ export class KnownData {
     return join(this.folder, "activity");
   }
 
+  get scrubPath(): string {
+    return join(this.folder, "scrub.json");
+  }
+
   private encode(record: KnownRecord): Buffer {
     const value = { version: recordVersion, ...record, directory: this.dataDir };
     return Buffer.from(`${JSON.stringify(value, null, 2)}\n`);

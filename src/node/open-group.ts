@@ -157,7 +157,8 @@ export async function joinLog({
   return cluster.root.openLog(self, trust.livenessKeys);
 }
 
-function openLog({ options, disk, scheduler, clock, keeper }: NodeContext, at: GroupPlace) {
+function openLog(node: NodeContext, at: GroupPlace) {
+  const { options, disk, scheduler, clock, keeper, alarm } = node;
   const entryBytesMax = entryBytesFor(options.valueBytesMax);
   const isBehind = options.appendfsync === "everysec";
   const log = openSegmentLog({
@@ -174,5 +175,6 @@ function openLog({ options, disk, scheduler, clock, keeper }: NodeContext, at: G
       fileBytes: fileSizesOf(disk, options).logFileBytes,
     },
   });
+  if (log.discarded !== null) alarm("log-end-discarded", log.discarded);
   return isBehind ? new WriteBehindLog(log, clock, scheduler) : log;
 }

@@ -15,15 +15,16 @@ import { PeerService, serviceCalls } from "../cluster/peer-service.ts";
 import { isDeparture } from "../cluster/recovery/leave-log.ts";
 import { type Entrance, Waiting } from "../cluster/recovery/waiting.ts";
 import { snapshotSecretOf } from "../cluster/snapshot/chunks.ts";
-import { fetchSnapshot } from "../cluster/snapshot/fetch.ts";
+import { fetchSnapshot, type Senders } from "../cluster/snapshot/fetch.ts";
 import { ReceivedFiles, receivedName } from "../cluster/snapshot/files.ts";
 import { discardIncoming, type Receiver } from "../cluster/snapshot/receive.ts";
 import { removeFolder } from "../cluster/snapshot/send.ts";
+import { StoreReplacement } from "../cluster/store-repair.ts";
 import type { ClusterTrust } from "../cluster/trust.ts";
 import { MemberView } from "../cluster/view.ts";
 import type { KeyringFileDocument } from "../control/document.ts";
 import { confirmReplayed } from "../control/reconcile.ts";
-import { folders } from "../replica/api/data-directory.ts";
+import { folders, type GroupPlace, keyringGroup } from "../replica/api/data-directory.ts";
 import type { NodeContext, NodeSystem } from "../replica/node-context.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ClusterLog, Member } from "../storage/log/cluster-log.ts";
@@ -77,12 +78,14 @@ export class MemberOpening {
   private readonly received: ReceivedFiles;
   /** True once the node has joined. From then on, only a leader compares itself with the backup. */
   private hasJoined = false;
+  private replacement: StoreReplacement;
 
   constructor(system: NodeSystem, trust: ClusterTrust, closers: Close[]) {
     const { cluster } = system;
     assert(cluster !== null);
     this.system = system;
     this.received = new ReceivedFiles(system, system.options.dataDir);
+    this.replacement = new StoreReplacement(system, null);
     this.trust = trust;
     this.closers = closers;
     closers.push(() => trust.close());
@@ -106,33 +109,54 @@ export class MemberOpening {
    * @param open - Opens the keys and the group, and restores the state from the store.
    * @throws The errors of `open`, `Waiting.entrance` and `Membership.join`, and NODE_ID_TAKEN.
    */
-  async enter(open: () => Promise<Replica>): Promise<Joined> {
+  async enter(open: (place: GroupPlace) => Promise<Replica>): Promise<Joined> {
+    const { system } = this;
+    const former = this.view.service?.replica;
     // The group that this call replaces may have failed at an entry that other nodes have applied.
-    let copyFrom = this.view.service?.replica.entryGuard.copyFrom ?? 0;
+    let copyFrom = former?.entryGuard.copyFrom ?? 0;
+    // An attempt that has failed with an error leaves its repair to the next one.
+    if (former?.scrubber.repairFrom != null) {
+      this.replacement = new StoreReplacement(system, former.scrubber.repairFrom);
+      former.scrubber.repairFrom = null;
+    }
     for (;;) {
       await closeAll(this.closers.splice(this.kept));
-      removeLeftovers(this.system, receivedName);
-      if (await discardIncoming(this.system, this.system.options.dataDir)) copyFrom ||= 1;
-      const replica = await open().catch(async (error) => {
+      removeLeftovers(system, receivedName);
+      if (await discardIncoming(system, system.options.dataDir)) copyFrom ||= 1;
+      const replica = await open(this.place).catch(async (error) => {
         // A received file may be the cause.
         if (!isStrongroomError(error, "NODE_STOPPING")) await this.received.remove();
-        throw error;
+        this.replacement.openingFailed(error);
+        return null;
       });
+      if (replica === null) continue;
       await this.release();
-      const entrance = await this.entrance(replica, copyFrom);
+      const entrance = await this.entrance(replica, copyFrom).catch((error) => {
+        this.replacement.openingFailed(error);
+        return "reopen" as const;
+      });
       if (entrance === "reopen") continue;
       if (entrance !== "follow") {
         if (await this.copy(replica, entrance)) copyFrom = 0;
         continue;
       }
+      this.replacement.isRepair = false;
       try {
         return { replica, membership: await this.join(replica) };
       } catch (error) {
-        if (!isDeparture(error)) throw error;
+        if (!isDeparture(error)) this.replacement.openingFailed(error);
         copyFrom = replica.entryGuard.copyFrom;
         if (copyFrom > 0) await this.received.remove();
       }
     }
+  }
+
+  /** The files of a store that does not open stay untouched, so the group gets an empty one. */
+  private get place(): GroupPlace {
+    const { dataDir } = this.system.options;
+    const place = keyringGroup(dataDir);
+    if (this.replacement.corruption === null) return place;
+    return { ...place, store: `${dataDir}/${folders.snapshot}/empty` };
   }
 
   /** Announces the node to the others, and waits until it can join the group. */
@@ -141,9 +165,8 @@ export class MemberOpening {
     assert(log !== null);
     // Other nodes may still consider this one the leader, and ask it to propose entries.
     replica.role.follow(new StrongroomError("NODE_NOT_LEADER", "this node has not joined yet"));
-    const waiting = new Waiting(replica, new SharedDocument(node), () =>
-      requireNoNewerBackup(replica),
-    );
+    const checkBackup = (): Promise<void> => requireNoNewerBackup(replica);
+    const waiting = new Waiting(replica, new SharedDocument(node), checkBackup, this.replacement);
     this.view.entered(log);
     // The group may have rotated its peer key while this node was away.
     this.trust.reread();
@@ -166,7 +189,7 @@ export class MemberOpening {
   /**
    * Replaces the store with a snapshot from one of these nodes. @returns false if none sent one.
    */
-  private async copy(replica: Replica, senders: readonly Member[]): Promise<boolean> {
+  private async copy(replica: Replica, senders: Senders): Promise<boolean> {
     const { node, cluster: log, store, place, position } = replica;
     const { disk, primitives, options } = node;
     assert(log !== null);
@@ -186,12 +209,16 @@ export class MemberOpening {
       position,
       cluster: node.keeper.document.cluster,
       secret: snapshotSecretOf(node),
-      replacing: async (index) => take(await shared.readAt(sender), index),
+      replacing: async (index) => {
+        this.replacement.discarded();
+        await take(await shared.readAt(sender), index);
+      },
     });
     await store.close();
-    const index = await fetchSnapshot(node, log, senders, receiverFor);
-    if (index === null) return false;
-    await take(await shared.read(), index);
+    const fetched = await fetchSnapshot(node, log, senders, receiverFor);
+    if (fetched === null) return false;
+    await this.replacement.replaced(fetched.corrupted);
+    await take(await shared.read(), fetched.index);
     this.holder = await joinLog(node);
     return true;
   }

@@ -28,7 +28,7 @@ import { pathError } from "../platform/disk/path-errors.ts";
 import { bootId } from "../platform/process/boot-id.ts";
 import { keepingAlive } from "../platform/process/scheduler.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
-import { holdsData, keyringGroup } from "../replica/api/data-directory.ts";
+import { type GroupPlace, holdsData, keyringGroup } from "../replica/api/data-directory.ts";
 import type { NodeSystem } from "../replica/node-context.ts";
 import type { Replica } from "../replica/replica.ts";
 import { resumeAtStore } from "../replica/resume.ts";
@@ -172,14 +172,16 @@ class Opening {
     return { deps: { ...own, known, mayCreate, build: system.build }, kekSet };
   }
 
-  private loadProgress(known: { progressPath: string; activityPath: string }): void {
-    const { progress, activityFile, clock, disk, alarm } = this.system;
+  private loadProgress(known: KnownData): void {
+    const { progress, activityFile, scrubFile, clock, disk, alarm } = this.system;
     const failed = (error: Error): void => alarm("progress-unrecorded", error);
     this.closers.push(() => progress.close());
     this.closers.push(() => activityFile.close());
     const place = { disk, bootId: bootId(disk), failed };
     progress.load({ ...place, path: known.progressPath });
     activityFile.load({ ...place, path: known.activityPath }, Math.floor(clock.nowMs()));
+    this.closers.push(() => scrubFile.close());
+    scrubFile.load({ disk, path: known.scrubPath, failed: (why) => alarm("scrub-failed", why) });
   }
 
   async open(given: NodeDeps): Promise<StrongroomNode> {
@@ -227,8 +229,8 @@ class Opening {
     await requireRequiredDestination(system);
     this.trust = new ClusterTrust(system, kekSet);
     const opening = new MemberOpening(system, this.trust, closers);
-    const open = async (): Promise<Replica> => {
-      const opened = await this.openKeysAndGroup(deps, kekSet);
+    const open = async (place: GroupPlace): Promise<Replica> => {
+      const opened = await this.openKeysAndGroup(deps, kekSet, place);
       // A snapshot may replace the store, which has the only other copy of the node's id.
       await this.saveRebuilt(opened.material);
       opened.group.replica.space.makeRoom();
@@ -256,13 +258,17 @@ class Opening {
   }
 
   /** Uses the current keyring file or, if that is unusable, a rebuilt one. */
-  private async openKeysAndGroup(deps: KeyMaterialDeps, kekSet: KekSet): Promise<Opened> {
+  private async openKeysAndGroup(
+    deps: KeyMaterialDeps,
+    kekSet: KekSet,
+    place = keyringGroup(this.system.options.dataDir),
+  ): Promise<Opened> {
     const { system, closers } = this;
     const { options, alarm } = system;
     const mark = closers.length;
     let former: KeyMaterial | null = null;
     const attempt = async (rebuild: Rebuild | null): Promise<Opened> => {
-      const material = await openKeyMaterial(options, deps, rebuild);
+      const material = await openKeyMaterial(options, { ...deps, store: place.store }, rebuild);
       former = material;
       const { keystore, keeper, macs, document } = material;
       closers.push(() => keystore.close());
@@ -271,10 +277,7 @@ class Opening {
       trust?.use(material);
       const keys = { identity, kekSet, keystore, keeper, macs, trust, keyTurns: new TurnQueue() };
       const notePosition = trust === null ? this.known?.notePosition.bind(this.known) : undefined;
-      const group = await openGroup(
-        { ...system, ...keys, notePosition },
-        keyringGroup(options.dataDir),
-      );
+      const group = await openGroup({ ...system, ...keys, notePosition }, place);
       closers.push(() => group.close());
       // A store that has outgrown the deadline must not keep the node down.
       const outgrown = this.deadlineError(group.replica.store.stats().bytes);

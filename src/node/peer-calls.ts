@@ -9,6 +9,7 @@ import { groupUserCalls } from "../cluster/group-users.ts";
 import { keyCalls } from "../cluster/key-forwarding.ts";
 import { callBackCall } from "../cluster/machines/machines.ts";
 import { registeredEpochsCall, registerWriterCall } from "../cluster/storage-registration.ts";
+import { verifyStoreCall } from "../cluster/store-repair.ts";
 import { leaveCall } from "../cluster/view.ts";
 import { rewriteCall } from "../key-management/erasure/node-steps.ts";
 import { erasureCalls } from "../key-management/erasure/operations.ts";
@@ -33,6 +34,7 @@ const replicaCalls = [
   proofCall,
   enrollmentCall,
   probePortsCall,
+  verifyStoreCall,
   ...memberFileCalls,
   ...groupUserCalls,
   ...gateCalls,

@@ -24,6 +24,7 @@ import type { NodeOptions } from "../replica/api/api.ts";
 import { Observers } from "../replica/api/observers.ts";
 import type { ClusterParts } from "../replica/api/peer-api.ts";
 import { Peers } from "../replica/api/peers.ts";
+import { ScrubFile } from "../replica/api/scrub-file.ts";
 import { ProgressFile } from "../replica/apply/progress-file.ts";
 import { AlarmCounts } from "../replica/counters/alarms.ts";
 import { CommandProbe } from "../replica/counters/latency-probe.ts";
@@ -125,6 +126,7 @@ export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
     progress: new ProgressFile(),
     activity,
     activityFile: new ActivityFile(activity),
+    scrubFile: new ScrubFile(),
     watchdog: deps.watchdog ?? null,
     loading: deps.loading ?? (() => {}),
     replaying: deps.replaying ?? (() => {}),

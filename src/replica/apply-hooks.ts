@@ -60,6 +60,10 @@ export class ApplyHooks implements ApplyObserver {
     for (const observer of this.replica.node.observers.all) observer.entryFailed?.();
   }
 
+  reread(detail: string): void {
+    this.replica.node.alarm("log-entry-corrupted", detail);
+  }
+
   diskFull(): void {
     this.replica.space.full();
   }

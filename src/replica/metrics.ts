@@ -23,6 +23,8 @@ export interface NodeMetrics {
   readonly status: NodeStatus;
   readonly uptimeMs: number;
   readonly store: StoreStats;
+  /** One error message for each segment that is corrupted or unreadable. */
+  readonly corruption: readonly string[];
   readonly index: IndexUsage;
   readonly envelopes: { readonly log: EnvelopeCounts; readonly store: EnvelopeCounts };
   /** Number of records that failed to decrypt, by error code. */
@@ -79,6 +81,12 @@ function clusterMetrics({ cluster, machine, clusterRole }: Replica): ClusterMetr
   };
 }
 
+function corruptionOf({ store, scrubber }: Replica): string[] {
+  return [...store.segments].flatMap(
+    ([number, { corruption }]) => scrubber.findingIn(number)?.message ?? corruption ?? [],
+  );
+}
+
 /** Counters that the servers keep outside the engine. */
 export interface CommandMetrics {
   readonly connections: number;
@@ -110,6 +118,7 @@ export function metricsOf(group: Replica): NodeMetrics {
     status: statusOf(group),
     uptimeMs: node.clock.monotonicMs() - node.startedMs,
     store: store.stats(),
+    corruption: corruptionOf(group),
     index: group.indexBudget.usage,
     envelopes: {
       log: { seals: session.seals, opens: session.opens },

@@ -26,6 +26,7 @@ import type { NodeOptions } from "./api/api.ts";
 import type { Observers } from "./api/observers.ts";
 import type { ClusterParts, NodeTrust } from "./api/peer-api.ts";
 import type { Peers } from "./api/peers.ts";
+import type { ScrubFile } from "./api/scrub-file.ts";
 import type { ProgressFile } from "./apply/progress-file.ts";
 import type { AlarmCounts } from "./counters/alarms.ts";
 import type { CommandProbe } from "./counters/latency-probe.ts";
@@ -79,6 +80,7 @@ export interface NodeSystem {
   readonly activity: Activity;
   /** Records `activity` for the next start, and has the crashes of earlier processes. */
   readonly activityFile: ActivityFile;
+  readonly scrubFile: ScrubFile;
   /** Null if the node must not terminate the process. */
   readonly watchdog: Watchdog | null;
   /** Called often while a large index is loaded, with the bytes of the store that it covers. */

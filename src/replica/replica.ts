@@ -71,6 +71,7 @@ import { RecordLoader } from "./records/record-loader.ts";
 import { BatchReplies } from "./reply/batch-replies.ts";
 import { CommandTimer } from "./reply/command-timer.ts";
 import { Role } from "./role.ts";
+import { Scrubber } from "./scrubber.ts";
 import { SearchService } from "./search/search-service.ts";
 import { CommandBlocks } from "./shared/command-blocks.ts";
 import { ErasureRows } from "./shared/erasure-rows.ts";
@@ -114,6 +115,7 @@ export class Replica implements ReplicaParts {
   private readonly readClock: ReadClock;
   readonly jobs: ReplicaJobs;
   readonly maintenance: Maintenance;
+  readonly scrubber: Scrubber;
   /** Performs the transitions of `state`. */
   readonly role: Role;
   private readonly stateHolder = new StateHolder();
@@ -182,6 +184,7 @@ export class Replica implements ReplicaParts {
     this.role = new Role(this.stateHolder, this, this.blocks);
     this.maintenance = new Maintenance(this, expiry, this.blocks, this.sharedSpace);
     addCacheRelease(this, catalog);
+    this.scrubber = new Scrubber(this);
     if (node.options.cacheWarmup !== "off") new CacheWarmup(this, source).start();
     const timer = new CommandTimer(node);
     const { keyEvents, blocked } = this.engine;

@@ -11,7 +11,7 @@ import type { StateMachine } from "../state/machine/machine.ts";
 import type { ClusterLog } from "../storage/log/cluster-log.ts";
 import type { GroupLog } from "../storage/log/group-log.ts";
 import type { SegmentStore } from "../storage/store/segments/store.ts";
-import type { ClusterStatus, KeyStatus, NodeStatus } from "./api/api.ts";
+import type { ClusterStatus, KeyStatus, NodeStatus, ScrubStatus } from "./api/api.ts";
 import type { GroupBackup } from "./api/backup-api.ts";
 import type { ClusterRole } from "./api/cluster-role.ts";
 import type { SaveStatus } from "./api/engine-api.ts";
@@ -41,6 +41,7 @@ interface StatusSource {
   readonly state: StateView;
   readonly jobs: Pick<JobRunner, "failing">;
   readonly search: { readonly isRebuilding: boolean };
+  readonly scrubber: { readonly status: ScrubStatus };
   readonly writeRefusal: Error | null;
   readonly control: ControlState;
   readonly store: SegmentStore;
@@ -118,6 +119,7 @@ export function statusOf(group: StatusSource): NodeStatus {
     ...(failingJobs.length === 0 ? {} : { failingJobs }),
     ...(redisReplicas === null ? {} : { redisReplicas }),
     ...(group.search.isRebuilding ? { rebuildsSearch: true } : {}),
+    scrub: group.scrubber.status,
     ...(erasure === null ? {} : { erasure }),
     ...(cluster === null ? {} : { cluster: roleOf(group, cluster) }),
     ...(group.backup === null ? {} : { backup: group.backup.status() }),

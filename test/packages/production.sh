@@ -16,7 +16,7 @@ admin() { on "$1" "sudo -u strongroom strongroom $2"; }
 use() { address=(-h "10.0.0.$1" -p 6380 --tls --cacert ca.pem); }
 is_healthy() {
   soon prints 'no problem was found' admin "$1" 'cluster doctor'
-  soon prints $'^the cluster can lose any one machine\nno alarm$' admin "$1" health
+  soon prints $'^the cluster can lose any one machine\nno alarm\nlast ' admin "$1" health
 }
 
 power_on() {

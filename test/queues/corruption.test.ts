@@ -96,13 +96,19 @@ test("corruption: receives that skip many in-flight messages of a group do not h
   }
 });
 
+/** Closes the node first, because its scrubber confirms the corruption a little later. */
+async function expectCorruption({ test: { node, alarms } }: TestQueues): Promise<void> {
+  await node.close();
+  expect(alarms.splice(0).join()).toContain("record-damaged");
+}
+
 test("corruption: a receive leaves out a corrupted body, and delivers the others", async () => {
   await using sqs = new TestQueues();
   sqs.disk = await filled("plain", 1, (n) => `${n}`.repeat(n === 3 ? 50_000 : 1));
   rotStore(sqs.disk, 10_000);
   await sqs.open();
   expect((await sqs.bodies("plain")).join("")).toBe("012456789");
-  expect(sqs.test.alarms.splice(0).join()).toContain("record-damaged");
+  await expectCorruption(sqs);
 });
 
 test("corruption: a small queue (one record) can be deleted and created again", async () => {
@@ -119,5 +125,5 @@ test("corruption: a small queue (one record) can be deleted and created again", 
   await sqs.create("plain");
   await sqs.test.node.checkpoint();
   expect(await sqs.counts("plain")).toEqual([0, 0, 0]);
-  expect(sqs.test.alarms.splice(0).join()).toContain("record-damaged");
+  await expectCorruption(sqs);
 });

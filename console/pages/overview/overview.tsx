@@ -6,7 +6,7 @@ import { admin } from "../../api/client.ts";
 import { type Alarm, alarmsIn, type Health, isCluster, useHealth } from "../../api/health.ts";
 import { usePoll } from "../../api/poll.ts";
 import { Alarms } from "../../ui/alarms.tsx";
-import { bytes, count, duration, plural } from "../../ui/format.ts";
+import { ago, bytes, count, duration, percent, plural } from "../../ui/format.ts";
 import { Icon, type IconName } from "../../ui/icon.tsx";
 import { Card, Facts, Page, type Tone } from "../../ui/layout.tsx";
 import { Loaded } from "../../ui/states.tsx";
@@ -141,6 +141,12 @@ function Answers({ health, status }: { health: Health; status: Status }) {
   );
 }
 
+function scrubFacts({ scrub }: Health): string {
+  if (scrub === undefined) return "–";
+  const last = scrub.completedMs === 0 ? "none yet" : ago(scrub.completedMs);
+  return scrub.isRunning ? `${last}; now at ${percent(scrub.share)}` : last;
+}
+
 function Summary({ health, status }: { health: Health; status: Status }) {
   const keys = health.groups.reduce((sum, one) => sum + one.keys, 0);
   const isComplete = health.groups.every(({ answers }) => answers);
@@ -157,6 +163,7 @@ function Summary({ health, status }: { health: Health; status: Status }) {
             "Writes",
             node && (node.appendfsync === "" ? "durable before reply" : "durable within 1 s"),
           ],
+          ["Last scrub", scrubFacts(health)],
           ["Uptime", duration(health.uptimeMs)],
         ]}
       />

@@ -2,6 +2,9 @@
  * One attempt to take a base backup. It starts a writer epoch, hard-links the store's files,
  * uploads the segments that the destination does not have yet, and appends the record. If it fails,
  * the next attempt reuses the segments that were uploaded completely.
+ *
+ * Hazard: one corrupted record makes a base backup impossible to restore, and pruning would then
+ * delete the good ones. Each segment is therefore verified as it is uploaded.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
@@ -74,6 +77,7 @@ export class BaseAttempt {
   async run(): Promise<BasePlace> {
     const { scope, chain, links } = this;
     await this.forgetMissing();
+    this.refuseCorrupted();
     const writerEpoch = await scope.abortable(chain.turns.run(() => this.beginWriterEpoch()));
     let state: LinkedState;
     try {
@@ -124,6 +128,16 @@ export class BaseAttempt {
     replica.node.alarm("backup-damaged", error, error.explain());
   }
 
+  /** Spares the destination the parts of a segment that is known to fail. */
+  private refuseCorrupted(): void {
+    const { store, scrubber } = this.scope.context.replica;
+    for (const [number, { headerMac, length, leaving }] of store.segments) {
+      const finding = leaving ? null : scrubber.findingIn(number);
+      if (finding !== null && !this.chain.timeline.segments.has(segmentName(headerMac, length)))
+        throw finding;
+    }
+  }
+
   private async uploadAll(
     { segments, featureLevel }: LinkedState,
     writerEpoch: number,
@@ -160,16 +174,13 @@ export class BaseAttempt {
   /**
    * Resolves once the segment has been read. `noted` resolves when its parts have been uploaded.
    */
-  private async upload({ number, headerMac, length }: ManifestSegment, uploads: Parts) {
-    const path = this.links.pathOf(number);
-    const file = this.scope.context.replica.node.disk.open(path, { mode: "read" });
+  private async upload(listed: ManifestSegment, uploads: Parts) {
+    const { number, headerMac, length } = listed;
+    const file = this.links.open(listed);
+    const fill = (target: Buffer): void => file.read(target);
     const added: Awaited<ReturnType<Parts["add"]>>[] = [];
     try {
       for (let at = 0; at < length; at += partBytes) {
-        const fill = (target: Buffer, from: number): void => {
-          if (file.read(target, at + from) < target.length)
-            throw new StrongroomError("STORE_READ_FAILED", `${path} is too short`);
-        };
         await this.yieldToEntries();
         added.push(await uploads.add(Math.min(partBytes, length - at), fill));
       }

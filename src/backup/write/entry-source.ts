@@ -7,10 +7,11 @@
 import type { LogIndex } from "../../base/brand.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import { isStrongroomError } from "../../base/errors.ts";
-import { type EntryHeader, entryHeaderIn } from "../../formats/codec/log-entry.ts";
+import { type EntryHeader, entryHeaderIn, logDigestOf } from "../../formats/codec/log-entry.ts";
 import type { LogEntry } from "../../storage/log/log.ts";
 import type { Scope } from "./context.ts";
 import type { Sessions } from "./sessions.ts";
+import { differsAt } from "./timeline-match.ts";
 
 /** Large enough for a full batch from the proposer. */
 const copyBytes = 1 << 20;
@@ -57,6 +58,11 @@ export class EntrySource {
     const kept = copy.subarray(0, entry.copy(copy));
     const opened = header.keyId === 0 ? null : sessions.timeOf(header, entry);
     if (index === this.open?.to) this.close();
+    // Decryption does not authenticate a control entry, but the next entry has its digest.
+    if (header.keyId === 0 && replica.cluster !== null && replica.control.logSealedAt(index)) {
+      const digest = logDigestOf(kept, replica.control.deps.sha256);
+      if (await this.scope.abortable(differsAt(replica, index, digest))) return null;
+    }
     return header.keyId !== 0 && opened === null ? null : { header, timeMs: opened, entry: kept };
   }
 

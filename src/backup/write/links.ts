@@ -3,14 +3,14 @@
  * the node continues to write and compact.
  * @module
  */
-import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { removeFolder } from "../../cluster/snapshot/send.ts";
 import { controlTables, keyringKey } from "../../control/records.ts";
 import type { Point } from "../../formats/backup/content.ts";
 import { folders } from "../../replica/api/data-directory.ts";
-import { manifestPath, segmentPath } from "../../storage/store/segments/format/file-names.ts";
-import { type ManifestSegment, readState } from "../../storage/store/segments/format/manifest.ts";
+import { segmentPath } from "../../storage/store/segments/format/file-names.ts";
+import type { ManifestSegment } from "../../storage/store/segments/format/manifest.ts";
+import type { VerifiedSegment } from "../../storage/store/segments/recovery/verified-copy.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 import type { Scope } from "./context.ts";
 import { wallTimeOf } from "./wall-time.ts";
@@ -68,8 +68,8 @@ export class Links {
   /** @throws BACKUP_BASE_WAITS, NODE_HALTED, STORE_*. */
   async make(scope: Scope): Promise<LinkedState> {
     const { replica, directory } = this;
-    const { node, flusher, store, storageKeys, place } = replica;
-    const { disk, primitives } = node;
+    const { node, flusher, store } = replica;
+    const { disk } = node;
     const beganMs = scope.timeMs;
     const rows = watchRows(replica);
     try {
@@ -80,24 +80,27 @@ export class Links {
         if (disk.status(path) === null) disk.makeDirectory(path);
       const { appliedIndex: index, logDigest, commitTs } = await store.linkFiles(directory);
       scope.signal.throwIfAborted();
-      const read = readState(primitives, storageKeys, disk, directory, place);
-      assert(read !== null, "the linked files have no manifest");
+      const { bytes: manifest, state } = store.readManifest(directory);
       const { slotRows, featureLevel } = rows.at(index);
       const timeMs = Math.max(beganMs, wallTimeOf(replica, Number(commitTs >> 16n)));
-      const files = {
-        manifest: disk.readFile(manifestPath(directory)),
-        segments: read.state.segments,
-      };
       for (const name of disk.list(directory))
         if (!name.endsWith(".segment")) disk.unlink(`${directory}/${name}`);
-      return { index, timeMs, logDigest, slotRows, featureLevel, ...files };
+      return {
+        index,
+        timeMs,
+        logDigest,
+        slotRows,
+        featureLevel,
+        manifest,
+        segments: state.segments,
+      };
     } finally {
       rows.end();
     }
   }
 
-  pathOf(segment: number): string {
-    return segmentPath(this.directory, segment);
+  open(segment: ManifestSegment): VerifiedSegment {
+    return this.replica.store.openLinked(this.directory, segment);
   }
 
   /** True if only the link keeps the segment on disk. */
@@ -107,7 +110,7 @@ export class Links {
 
   /** Removes the link of a segment that is no longer needed. */
   async drop(segment: number): Promise<void> {
-    await this.replica.node.disk.unlinkInPieces(this.pathOf(segment));
+    await this.replica.node.disk.unlinkInPieces(segmentPath(this.directory, segment));
   }
 
   remove(): void {

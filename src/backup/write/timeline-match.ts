@@ -50,18 +50,27 @@ export async function otherTimelines(
   return `${reader.objects.url} has timeline ${first.timeline} from a different data set`;
 }
 
-/** The digest of the log up to an entry, or null if the log has been truncated past it. */
-async function digestAt({ machine, control, log }: BackupReplica, index: number) {
-  if (index === machine.appliedIndex) return control.logDigest;
+/** True if the log up to an entry has another digest. False if it has been truncated past it. */
+export async function differsAt(
+  { machine, control, log }: BackupReplica,
+  index: number,
+  digest: Uint8Array,
+): Promise<boolean> {
+  if (index === machine.appliedIndex) return !equalBytes(control.logDigest, digest);
   const next = (index + 1) as LogIndex;
-  if (next < log.first) return null;
+  if (next < log.first) return false;
+  const follows = (entry: Buffer): boolean =>
+    equalBytes(entryHeaderIn(entry)?.previous ?? Buffer.alloc(0), digest);
   try {
-    for await (const { entry } of log.follow(next, next))
-      return Buffer.from(entryHeaderIn(entry)?.previous ?? []);
+    for await (const { entry } of log.follow(next, next)) {
+      if (follows(entry)) return false;
+      for await (const copy of log.copiesOf?.(next, 0) ?? []) if (follows(copy.entry)) return false;
+      return true;
+    }
   } catch (error) {
     if (!isStrongroomError(error, "LOG_TRUNCATED")) throw error;
   }
-  return null;
+  return false;
 }
 
 async function compare(replica: BackupReplica, head: ReadRecord): Promise<TimelineMatch> {
@@ -77,8 +86,7 @@ async function compare(replica: BackupReplica, head: ReadRecord): Promise<Timeli
     return ahead(`${name} has entry ${lastIndex}, but the log ends at ${replica.log.last}`, proof);
   if (usedWriterEpoch > writerEpoch)
     return ahead(`another copy of the data has continued ${name}`, proof);
-  const digest = await digestAt(replica, lastIndex);
-  if (digest !== null && !equalBytes(digest, logDigest))
+  if (await differsAt(replica, lastIndex, logDigest))
     return ahead(`${name} has different entries up to ${lastIndex}`, proof);
   if (header.writerEpoch < writerEpoch)
     return lost(`${name} ends before its record ${writerEpoch}`);

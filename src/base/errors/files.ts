@@ -237,7 +237,35 @@ export const fileErrors = {
     retryable: false,
     what: "a store segment is corrupted in a region that was already durable",
     kept: "nothing was changed",
-    todo: "run `strongroom verify` and restore the corrupted file from a backup",
+    todo:
+      "check the disk. A cluster member repairs itself from another node; on a single node, " +
+      "overwrite or delete the affected keys, or restore a backup (docs/operations/corruption.md)",
+  },
+  STORE_FORGED: {
+    retryable: false,
+    what: "a store file has a valid checksum but fails authentication, so it was probably modified",
+    kept: "nothing from the modified part was returned or copied",
+    todo: "find out who can write to the data directory, and see docs/operations/corruption.md",
+  },
+  STORE_REPAIR_WAITS: {
+    retryable: true,
+    what: "no other node has verified its store, so this node's store is not replaced",
+    kept: "this node keeps its files, which may hold the only good copy of some keys",
+    todo: "start or upgrade the other nodes, and see docs/operations/corruption.md",
+  },
+  STORE_REPAIR_UNSAFE: {
+    retryable: false,
+    what:
+      "this node's store is corrupted, and the cluster has been recovered without it, " +
+      "so it may hold writes that the other nodes lack",
+    kept: "this node keeps its files and is waiting",
+    todo: "to join without those writes, move the data directory aside and start the node again",
+  },
+  STORE_REPAIR_LIMIT: {
+    retryable: true,
+    what: "the store is corrupted again within a day of its repair, so the disk may be failing",
+    kept: "this node keeps its files, and leaves leadership to the others",
+    todo: "replace the disk, and start the node with an empty data directory",
   },
   STORE_FOREIGN: {
     retryable: false,
@@ -255,7 +283,9 @@ export const fileErrors = {
     retryable: false,
     what: "a stored record is corrupted and cannot be decrypted",
     kept: "the corrupted bytes were not changed, and nothing was returned",
-    todo: "run `strongroom verify` and restore the corrupted file from a backup",
+    todo:
+      "in a cluster, try again after the node has repaired itself; otherwise overwrite or delete " +
+      "the key, or restore a backup (docs/operations/corruption.md)",
   },
   STORE_KEY_COLLISION: {
     retryable: false,

@@ -57,6 +57,12 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   "lock-soon": "no KEK can open the data keys; the node will stop when --lock-without-kek expires",
   locked: "no KEK has been able to open the data keys for too long; the node is stopping",
   "log-continued": "the cluster's log continues from this node's data",
+  "log-end-discarded":
+    "the last write in the log is incomplete or corrupted, and was discarded; unless the crash " +
+    "has interrupted it, acknowledged writes may be lost, so check the disk",
+  "log-entry-corrupted":
+    "a member of etcd returned a corrupted log entry, so the node used another member's copy; " +
+    "see docs/operations/corruption.md",
   "log-truncate": "old log files could not be deleted; the next flush will retry",
   "observer-failed":
     "a reply, event or statistic was lost because of a bug; the data is not affected",
@@ -78,6 +84,7 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   "rewrite-damaged": "a key rewrite is paused because of corrupted segments",
   "rewrite-failed": "a rewrite cannot remove the last files of its key; the node will retry",
   "rotation-failed": "a key rotation failed",
+  "scrub-failed": "the scrubber cannot read the store, or cannot record its position",
   "search-index-discarded": "a search index was discarded on this node, and its queries now fail",
   "search-index-suspended": "a search index is suspended on this node, and its queries fail",
   "search-indexing-failed": "documents cannot be read for a search index; the node will retry",
@@ -86,6 +93,10 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   "sidecar-rebuilt": "rebuilt encryption/keys.json from the store and the log",
   "snapshot-received": "received a snapshot from another node",
   "snapshot-waits": "the node needs a snapshot, but no other node can send one right now",
+  "store-corrupted": "a file of the store is corrupted; see docs/operations/corruption.md",
+  "store-repair-waits": "the corrupted store cannot be replaced yet, so the node keeps it",
+  "store-repaired": "the store is no longer corrupted; check the disk, because it may be failing",
+  "store-repairing": "the node is replacing its corrupted store with a copy from another node",
   superseded: "the backup shows that the cluster was recovered elsewhere; this one stops serving",
   "users-differ": "the groups have different ACL users",
   "work-crashed": "the node has restarted after a crash outside of a log entry; its data is safe",

@@ -43,6 +43,7 @@ const shared = [
   "rebuild-sidecar",
   "rotate-after",
   "rotate-on-startup",
+  "scrub-interval",
   "search-bytes-max",
   "search-default-dialect",
   "search-timeout",
@@ -63,7 +64,7 @@ type CamelCase<Name> = Name extends `${infer First}-${infer Rest}`
   : Name;
 
 /** The options of `open` that take milliseconds, or a string such as `5m`. */
-type DurationOption = "backupKeep" | "eraseWithin" | "lockWithoutKek";
+type DurationOption = "backupKeep" | "eraseWithin" | "lockWithoutKek" | "scrubInterval";
 
 /** The options of `open` that are passed to the node unchanged. */
 export type SharedOption =

@@ -16,7 +16,7 @@ const sections: readonly (readonly [heading: string, names: RegExp])[] = [
     /^(databases|maxmemory.*|notify-.*|(index|value)-bytes-max|work-budget|busy-reply-threshold)$/,
   ],
   ["Search:", /^search-/],
-  ["Storage:", /^(appendfsync|cache-warmup|flush-.*|segment-bytes|log-file-bytes)$/],
+  ["Storage:", /^(appendfsync|cache-warmup|flush-.*|scrub-interval|segment-bytes|log-file-bytes)$/],
   ["Backup:", /^backup/],
   ["Console, metrics and health checks:", /^(admin-.*|health-.*|accept-risk)$/],
   ["Cluster:", /^(etcd(-dir|-program)?|founders|groups?|cluster-id|node-id|peer-.*|announce.*)$/],

@@ -68,6 +68,13 @@ export const settingTable = {
     default: undefined,
     help: "erase deleted data from all nodes and backups within this time, such as 30d",
   },
+  "scrub-interval": {
+    kind: "duration",
+    min: 1000,
+    max: 3650 * dayMs,
+    default: 7 * dayMs,
+    help: "verify the whole store in the background this often, to find corruption early",
+  },
   "lock-without-kek": {
     kind: "duration",
     min: 1000,

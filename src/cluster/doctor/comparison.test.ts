@@ -6,12 +6,14 @@
 import { expect, test } from "vitest";
 import type { TestNode } from "../../node/testing/harness.ts";
 import { systemClock } from "../../platform/process/clock.ts";
-import { until } from "../../platform/testing/wait.ts";
-import type { Comparison } from "../../replica/api/doctor-api.ts";
+import { pause, until } from "../../platform/testing/wait.ts";
+import type { Comparison, KeyRange } from "../../replica/api/doctor-api.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
+import { rangeDigestCall } from "../peer-service.ts";
 import { closeAll, inStep, leaderOf, TestCluster } from "../testing/nodes.ts";
 import { compareReplicas } from "./comparison.ts";
+import { RangeComparison } from "./ranges.ts";
 
 async function compare({ node }: TestNode): Promise<Comparison> {
   let comparison: Comparison | undefined;
@@ -74,6 +76,34 @@ test("comparison: one other value at one node is found", async () => {
     true,
     false,
   ]);
+  await closeAll(nodes);
+});
+
+test("comparison: ranges cover each key once, and reveal a difference", async () => {
+  const { nodes, leader } = await filled();
+  await inStep(nodes);
+  const { node, cluster } = (leader.node as unknown as { replica: Replica }).replica;
+  const inRanges = async (): Promise<Comparison> => {
+    const comparison = new RangeComparison();
+    const inRange = async (range: KeyRange): Promise<Comparison> => {
+      const members = cluster?.members ?? [];
+      const digest = (member: Member, index: number) =>
+        node.peers.atNode(member, rangeDigestCall, { index, range });
+      const step = await compareReplicas({ members, digest, scheduler: node.scheduler });
+      expect(step.replicas[0].scanned).toBeLessThan(300);
+      return step;
+    };
+    for (;;) {
+      const step = await comparison.step(node.clock, 5, inRange);
+      if (step.isDone) return step;
+      await pause(20);
+    }
+  };
+  const { replicas } = await inRanges();
+  expect(replicas.map(({ keys, variant }) => [keys, variant])).toEqual(nodes.map(() => [1002, 1]));
+  const { databases } = (nodes[2].node as unknown as { replica: Replica }).replica;
+  (databases.database(0).getString(Buffer.from("k500")) as Buffer).write("w");
+  expect(variantsOf(await inRanges())).toEqual([1, 1, 2]);
   await closeAll(nodes);
 });
 

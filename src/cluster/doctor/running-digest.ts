@@ -3,10 +3,12 @@
  * It hashes all keys in short steps, tracks the keys that change in the meantime, and rehashes
  * those right after the chosen entry. Hazard: the nodes' clocks differ, so only the log's time
  * decides which keys have expired. See docs/decisions/0106-healing-and-health.md.
+ *
+ * It needs memory for each key, so a large database is compared in ranges of its keys.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
-import type { DigestReport } from "../../replica/api/doctor-api.ts";
+import type { DigestReport, KeyRange } from "../../replica/api/doctor-api.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { RespWriter } from "../../resp/writer.ts";
 import { Args } from "../../state/commands/args.ts";
@@ -31,15 +33,29 @@ const pageKeys = 50;
 const changedKeysKept = 2000;
 /** Above this number, keys are changing faster than the node can hash them. */
 const changedKeysMax = 1_000_000;
+/** The hashes of this many keys take 8 MB. */
+export const rangeKeys = 250_000;
 /** The pseudo database number that identifies queues. */
 const queuesPlace = 255;
 /** The computation stops this long after the last request. */
 const idleMsMax = 15_000;
 
+/** The number of keys in all databases. */
+export function keyCountOf({ databases: { databaseCount, directory } }: Replica): number {
+  let count = 0;
+  for (let n = 0; n < databaseCount; n++) count += directory.count(n);
+  return count;
+}
+
 export class RunningDigest implements ChangeObserver {
   /** True once the computation has stopped. A later request needs a new object. */
   hasEnded = false;
+  readonly range: KeyRange;
   private readonly replica: Replica;
+  /** The range as scan cursors, which are the first 32 bits of a physical key. `to` is excluded. */
+  private readonly from: number;
+  private readonly to: number;
+  private readonly physical = Buffer.alloc(16);
   private hashes: KeyHashes | null = null;
   /** The scan position. The scan is complete once `database` equals the number of databases. */
   private next = { database: 0, cursor: 0n };
@@ -54,8 +70,17 @@ export class RunningDigest implements ChangeObserver {
   private failure: Error | null = null;
   private askedMs: number;
 
-  constructor(replica: Replica) {
+  /** @throws CLUSTER_NOT_COMPARED if the range has too many keys. */
+  constructor(replica: Replica, range: KeyRange) {
+    if (keyCountOf(replica) > 4 * rangeKeys * range.count) {
+      const remedy = "run the command at a node that is serving and has the newest version";
+      throw new StrongroomError("CLUSTER_NOT_COMPARED", `too many keys at once: ${remedy}`);
+    }
     this.replica = replica;
+    this.range = range;
+    this.from = Math.floor((2 ** 32 * range.number) / range.count);
+    this.to = Math.floor((2 ** 32 * (range.number + 1)) / range.count);
+    this.allChanged();
     this.askedMs = replica.node.clock.monotonicMs();
     void this.run();
   }
@@ -73,20 +98,27 @@ export class RunningDigest implements ChangeObserver {
     this.finish();
     const result = this.results.get(index) ?? null;
     const isReady = this.isScanned && this.changedKeys.size <= 2 * changedKeysKept;
-    return { appliedIndex, scanned: this.scanned, keys: this.keyCount, isReady, result };
+    const keys = keyCountOf(this.replica);
+    return { appliedIndex, scanned: this.scanned, keys, isReady, result };
+  }
+
+  /** Ends the computation, and frees its memory. */
+  stop(): void {
+    this.askedMs = Number.NEGATIVE_INFINITY;
   }
 
   changed(keyspace: number, buffer: Buffer, start: number, end: number): void {
     const isQueue = keyspace === internalKeyspace && isTreeKey(buffer.subarray(start, end));
     const database = isQueue ? queuesPlace : this.replica.databases.ids.indexOf(keyspace);
     if (database < 0 || this.failure !== null) return;
+    if (!(isQueue ? this.isFirst : this.isInRange(keyspace, buffer, start, end))) return;
     this.changedKeys.add(String.fromCharCode(database) + buffer.toString("latin1", start, end));
   }
 
   allChanged(): void {
     this.hashes = null;
-    this.next = { database: 0, cursor: 0n };
-    this.lastQueue = "";
+    this.next = { database: 0, cursor: BigInt(this.from) };
+    this.lastQueue = this.isFirst ? "" : null;
     this.scanned = 0;
     this.changedKeys.clear();
   }
@@ -95,11 +127,21 @@ export class RunningDigest implements ChangeObserver {
     return this.next.database === this.replica.databases.databaseCount;
   }
 
-  private get keyCount(): number {
-    const { databaseCount, directory } = this.replica.databases;
-    let count = 0;
-    for (let n = 0; n < databaseCount; n++) count += directory.count(n);
-    return count;
+  /** The first range also covers the queues and the scripts. */
+  private get isFirst(): boolean {
+    return this.range.number === 0;
+  }
+
+  private isInRange(keyspace: number, buffer: Buffer, start: number, end: number): boolean {
+    if (this.range.count === 1) return true;
+    this.replica.keys.root(keyspace, buffer, start, end, this.physical, 0);
+    const place = this.physical.readUInt32BE(0);
+    return place >= this.from && place < this.to;
+  }
+
+  private get table(): KeyHashes {
+    this.hashes ??= new KeyHashes(keyCountOf(this.replica) / this.range.count);
+    return this.hashes;
   }
 
   private async run(): Promise<void> {
@@ -156,9 +198,8 @@ export class RunningDigest implements ChangeObserver {
     const { primitives } = this.replica.node;
     const sha256 = (data: Uint8Array): Buffer => primitives.sha256(data);
     const name = sha256(Buffer.concat([Buffer.of(db.number), key]));
-    this.hashes ??= new KeyHashes(this.keyCount);
-    if (db.typeOf(key) === null) this.hashes.set(name, null, 0);
-    else this.hashes.set(name, keyDigest(db, key, sha256), db.expireAt(key));
+    if (db.typeOf(key) === null) this.table.set(name, null, 0);
+    else this.table.set(name, keyDigest(db, key, sha256), db.expireAt(key));
   }
 
   /** A queue may be far larger than memory, so only its summary and its last change are hashed. */
@@ -168,8 +209,7 @@ export class RunningDigest implements ChangeObserver {
     const modified = Buffer.from(JSON.stringify(databases.internal.modified(key)));
     const name = node.primitives.sha256(Buffer.concat([Buffer.of(queuesPlace), key]));
     const digest = node.primitives.sha256(Buffer.concat([name, modified, queue.summary]));
-    this.hashes ??= new KeyHashes(this.keyCount);
-    this.hashes.set(name, queue.exists ? digest : null, 0);
+    this.table.set(name, queue.exists ? digest : null, 0);
   }
 
   private scanQueues(after: string): void {
@@ -185,9 +225,14 @@ export class RunningDigest implements ChangeObserver {
     const { database, cursor } = this.next;
     this.read(() => {
       const page = databases.directory.scan(database, cursor, pageKeys, true);
-      for (const key of page.keys) this.hash(databases.database(database), key);
-      this.scanned += page.keys.length;
-      this.next = { database: page.cursor === 0n ? database + 1 : database, cursor: page.cursor };
+      const keyspace = databases.ids[database];
+      const keys = page.keys.filter((key) => this.isInRange(keyspace, key, 0, key.length));
+      for (const key of keys) this.hash(databases.database(database), key);
+      this.scanned += keys.length;
+      const isOver = page.cursor === 0n || page.cursor >= this.to;
+      this.next = isOver
+        ? { database: database + 1, cursor: BigInt(this.from) }
+        : { database, cursor: page.cursor };
     });
   }
 
@@ -214,9 +259,9 @@ export class RunningDigest implements ChangeObserver {
     this.guarded(() => {
       while (this.changedKeys.size > 0) this.hashChanged();
       this.read(() => {
-        for (const name of scriptKeys) this.hash(databases.internal, name);
+        for (const name of this.isFirst ? scriptKeys : []) this.hash(databases.internal, name);
       });
-      this.results.set(appliedIndex, this.hashes?.sum(timeMs) ?? null);
+      this.results.set(appliedIndex, this.table.sum(timeMs));
     });
   }
 }

@@ -31,13 +31,22 @@ export async function matchLog({ log, machine, control, node }: Replica): Promis
   // The first entries of a migrated group are plaintext, which etcd could have forged.
   if (appliedIndex === 0) return migratedAt(node.keeper.document) > 0 ? "behind" : "continues";
   const at = Math.max(appliedIndex, log.first) as LogIndex;
+  const matches = (entry: Buffer): boolean => {
+    const digest =
+      at === appliedIndex
+        ? logDigestOf(entry, control.deps.sha256)
+        : entryHeaderIn(entry)?.previous;
+    return digest !== undefined && equalBytes(digest, control.logDigest);
+  };
   try {
     for await (const { entry } of log.follow(at, at)) {
-      const digest =
-        at === appliedIndex
-          ? logDigestOf(entry, control.deps.sha256)
-          : entryHeaderIn(entry)?.previous;
-      return digest !== undefined && equalBytes(digest, control.logDigest) ? "continues" : "fork";
+      if (matches(entry)) return "continues";
+      for await (const copy of log.copiesOf?.(at, 0) ?? []) {
+        if (!matches(copy.entry)) continue;
+        node.alarm("log-entry-corrupted", `entry ${at}; the copy at ${copy.server} is intact`);
+        return "continues";
+      }
+      return "fork";
     }
   } catch (error) {
     if (!isStrongroomError(error, "LOG_TRUNCATED")) throw error;

@@ -211,7 +211,8 @@ test("founding: nothing is created where etcd or the directory shows earlier dat
 
 test("recovery: a node refuses an order for another closure or position", async () => {
   const { replica } = (await openPair()).follower;
-  const waiting = new Waiting(replica, {} as never, () => Promise.reject(new Error("backup")));
+  const checkBackup = () => Promise.reject(new Error("backup"));
+  const waiting = new Waiting(replica, {} as never, checkBackup, {} as never);
   waiting.settledIn = "closure";
   const { position } = replica;
   const order = { closure: "closure", position, generation: 1, ignoresBackup: false };

@@ -67,6 +67,7 @@ async function decision(changes: Partial<typeof usual>): Promise<string> {
     replica as never,
     { read: async () => null } as never,
     async () => {},
+    { corruption: null, choose: async (_: unknown, members: unknown) => ({ members }) } as never,
   );
   const found = await waiting.entrance(0, () => {}).catch(String);
   if (recovery.reportLoss.mock.calls.length > 0) return "stops the log";

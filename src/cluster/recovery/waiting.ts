@@ -21,14 +21,11 @@ import { startsLog } from "../../replica/api/machine-api.ts";
 import type { ClusterParts } from "../../replica/api/peer-api.ts";
 import type { AdoptionOrder } from "../../replica/api/recovery-api.ts";
 import type { Replica } from "../../replica/replica.ts";
-import {
-  type ClusterLog,
-  liveOthers,
-  type Member,
-  otherLeader,
-} from "../../storage/log/cluster-log.ts";
+import { type ClusterLog, liveOthers, otherLeader } from "../../storage/log/cluster-log.ts";
 import type { LogCondition } from "../../storage/log/cluster-recovery.ts";
 import { encodeDocument } from "../document.ts";
+import type { Senders } from "../snapshot/fetch.ts";
+import type { StoreReplacement } from "../store-repair.ts";
 import { planContinuation } from "./first-entries.ts";
 import { type GroupDocument, missedPeerKey, offerPeerKey, takeDocument } from "./generation.ts";
 import {
@@ -41,11 +38,8 @@ import {
 } from "./log-match.ts";
 import { claimRecoveredSlots } from "./slot-check.ts";
 
-/**
- * `reopen` means that the keyring file or the log has changed. A list contains the nodes to copy
- * from.
- */
-export type Entrance = "follow" | "reopen" | readonly Member[];
+/** `reopen` means that the keyring file or the log has changed. */
+export type Entrance = "follow" | "reopen" | Senders;
 
 const otherCopy = "etcd has another copy of the database, so this data needs a cluster of its own";
 const pauseMs = 250;
@@ -61,6 +55,7 @@ export class Waiting {
   private readonly parts: ClusterParts;
   private readonly shared: GroupDocument;
   private readonly checkBackup: () => Promise<void>;
+  private readonly replacement: StoreReplacement;
   private readonly turns = new TurnQueue();
   private logMatch: LogMatch = "continues";
   /** The error from an entry of the closed log that this node cannot apply. */
@@ -68,13 +63,19 @@ export class Waiting {
   private reported = "";
 
   /** @param checkBackup - Throws if the backup may have writes that the replica lacks. */
-  constructor(replica: Replica, shared: GroupDocument, checkBackup: () => Promise<void>) {
+  constructor(
+    replica: Replica,
+    shared: GroupDocument,
+    checkBackup: () => Promise<void>,
+    replacement: StoreReplacement,
+  ) {
     assert(replica.cluster !== null && replica.node.cluster !== null);
     this.replica = replica;
     this.log = replica.cluster;
     this.parts = replica.node.cluster;
     this.shared = shared;
     this.checkBackup = checkBackup;
+    this.replacement = replacement;
   }
 
   /**
@@ -119,6 +120,7 @@ export class Waiting {
     this.reported = reason.message;
     if (reason.code === "LOG_LOST" && startsLog(this.parts.machine?.file)) return;
     if (reason.code === "LOG_LOST") replica.node.alarm("recovery-needed", reason);
+    else if (reason.code.startsWith("STORE_")) replica.node.alarm("store-repair-waits", reason);
     else if (reason.code === "NODE_NO_SENDER") replica.node.alarm("snapshot-waits", reason);
     else replica.node.alarm("history-forked", reason);
   }
@@ -140,6 +142,10 @@ export class Waiting {
       const isUnflushed = replica.machine.appliedIndex > replica.store.durable.appliedIndex;
       if (isUnflushed && this.logMatch !== "continues") return "reopen";
       const lineage = lineageOf(seen, replica.node);
+      // The position of a store that does not open is unknown.
+      const { corruption } = this.replacement;
+      if (lineage !== "same" && corruption !== null)
+        return new StrongroomError("STORE_REPAIR_UNSAFE", corruption.detail);
       const isApart = this.logMatch === "ahead" || this.logMatch === "fork";
       if (lineage === "foreign" && isApart) return this.forked("etcd has another database");
       // The operator may replace a closed group with its restored backup.
@@ -195,12 +201,13 @@ export class Waiting {
   }
 
   /** Handles a log that is open and does not end before this node's last entry. */
-  private async enter(copyFrom: number): Promise<Entrance | StrongroomError> {
-    const { log, replica, logMatch } = this;
+  private async enter(copyFrom: number): Promise<Entrance | StrongroomError | null> {
+    const { log, replica, logMatch, replacement } = this;
     if (logMatch === "fork") return this.forked("the log has a different entry there");
     // Without a leader, retrying a failed entry on this node may be the only way forward.
     const prefersCopy = copyFrom === 1 || (copyFrom > 1 && otherLeader(log).length > 0);
-    if (logMatch === "continues" && !prefersCopy) return "follow";
+    const mayKeep = logMatch === "continues" && replacement.corruption === null;
+    if (mayKeep && !prefersCopy && !replacement.isRepair) return "follow";
     const { position } = replica;
     const { peers } = replica.node;
     const own = replica.node.keeper.document;
@@ -213,8 +220,11 @@ export class Waiting {
       },
     );
     const senders = answers.filter(({ contains }) => contains).map(({ member }) => member);
-    if (senders.length > 0) return senders;
-    if (logMatch === "continues") return "follow";
+    const chosen = await replacement.choose(replica, senders, mayKeep);
+    if (chosen === null) return null;
+    if (!(chosen instanceof StrongroomError) && chosen.members.length > 0) return chosen;
+    if (mayKeep) return "follow";
+    if (chosen instanceof StrongroomError) return chosen;
     if (answers.length === 0) return new StrongroomError("NODE_NO_SENDER", this.held);
     return this.forked("no other node has it");
   }

@@ -30,45 +30,81 @@ function ranked(log: ClusterLog, senders: readonly Member[], earlier: string): M
   return senders.toSorted((one, other) => rank(one) - rank(other) || other.synced - one.synced);
 }
 
+/** The nodes that may send a snapshot. */
+export interface Senders {
+  readonly members: readonly Member[];
+  /** True if a corrupted store is acceptable when all of them have one. */
+  readonly acceptsCorruption: boolean;
+}
+
+interface Fetched {
+  /** The last entry in the new store. */
+  readonly index: number;
+  /** The numbers of its corrupted segments. */
+  readonly corrupted: readonly number[];
+}
+
 /**
  * Replaces the store, which must be closed. Tries each node in turn until one has sent its whole
  * state.
  * @param receiverFor - Describes this node for a transfer from one sender.
- * @returns its last entry; null if none did, in which case the store is whole or empty.
+ * @returns null if none did, in which case the store is unchanged or empty.
  * @throws NODE_STOPPING, and errors of this node's disk.
  */
 export async function fetchSnapshot(
   system: NodeSystem,
   log: ClusterLog,
-  senders: readonly Member[],
+  { members, acceptsCorruption }: Senders,
   receiverFor: (sender: Member) => Receiver,
-): Promise<number | null> {
-  const { scheduler, stopping, alarm } = system;
+): Promise<Fetched | null> {
   const received = new ReceivedFiles(system, system.options.dataDir);
-  for (const member of ranked(log, senders, received.sender)) {
-    const receiver = receiverFor(member);
-    try {
-      for (let round = 1; ; round++) {
-        const index = await fetchFrom(system, log, member, receiver);
-        const isOutdated = log.first > index + 1;
-        const note = isOutdated ? "; the log has moved on, so the newer segments follow" : "";
-        alarm("snapshot-received", `entry ${index} from node ${member.nodeId}${note}`);
-        // Loading the index of an outdated store would only give the log more time to move on.
-        if (!isOutdated || round === roundsMax) return index;
-      }
-    } catch (error) {
-      if (!isStrongroomError(error)) {
-        // The disk is full or failing, so the next start must be able to free it.
-        await received.remove();
-        throw error;
-      }
-      await discardIncoming(receiver, receiver.dataDir);
-      requireRunning(stopping);
-      alarm("snapshot-waits", error, `${member.nodeId}: ${error.message}`);
-    }
+  let areAllCorrupted = true;
+  for (const member of ranked(log, members, received.sender)) {
+    const index = await fetchCurrent(system, log, member, receiverFor(member));
+    if (typeof index === "number") return { index, corrupted: [] };
+    areAllCorrupted &&= index.code === "STORE_DAMAGED";
   }
-  await scheduler.delay(failedPauseMs);
+  // Another copy of all other records is better than none.
+  const fallbacks = acceptsCorruption && areAllCorrupted ? members : [];
+  for (const member of ranked(log, fallbacks, received.sender)) {
+    const corrupted = new Set<number>();
+    const acceptCorrupted = (number: number): void => void corrupted.add(number);
+    const receiver = { ...receiverFor(member), acceptCorrupted };
+    const index = await fetchCurrent(system, log, member, receiver);
+    if (typeof index === "number") return { index, corrupted: [...corrupted] };
+  }
+  await system.scheduler.delay(failedPauseMs);
   return null;
+}
+
+/** @returns the last entry in the new store, or the reason why the node has not sent one. */
+async function fetchCurrent(
+  system: NodeSystem,
+  log: ClusterLog,
+  member: Member,
+  receiver: Receiver,
+): Promise<number | StrongroomError> {
+  const { stopping, alarm } = system;
+  try {
+    for (let round = 1; ; round++) {
+      const index = await fetchFrom(system, log, member, receiver);
+      const isOutdated = log.first > index + 1;
+      const note = isOutdated ? "; the log has moved on, so the newer segments follow" : "";
+      alarm("snapshot-received", `entry ${index} from node ${member.nodeId}${note}`);
+      // Loading the index of an outdated store would only give the log more time to move on.
+      if (!isOutdated || round === roundsMax) return index;
+    }
+  } catch (error) {
+    if (!isStrongroomError(error)) {
+      // The disk is full or failing, so the next start must be able to free it.
+      await new ReceivedFiles(receiver, receiver.dataDir).remove();
+      throw error;
+    }
+    await discardIncoming(receiver, receiver.dataDir);
+    requireRunning(stopping);
+    alarm("snapshot-waits", error, `${member.nodeId}: ${error.message}`);
+    return error;
+  }
 }
 
 /** After a lost connection, the complete files are kept and only the rest are requested. */
@@ -89,7 +125,9 @@ async function fetchFrom(
   };
   return retry({ scheduler }, policy, async (progressed) => {
     const held = await received.fingerprints(primitives);
-    const need = { from: log.first, position: receiver.position, wantsSize: true };
+    const { position, acceptCorrupted } = receiver;
+    const acceptsCorruption = acceptCorrupted !== undefined;
+    const need = { from: log.first, position, wantsSize: true, acceptsCorruption };
     const stream = network.snapshot(member, need, held);
     return receiveSnapshot(receiver, whileRunning(stream, stopping), copying).finally(() => {
       const { length } = received.names;

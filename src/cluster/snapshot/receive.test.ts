@@ -21,11 +21,11 @@ const label = (name: string, bytes: number, isHeld = 0): Buffer =>
 const newFiles = [label("a", 3), "ne", "w", label("b", 3), "new", ""];
 
 /** An empty text is the last one. */
-function receive(disk: MemoryDisk, texts = newFiles, fields = {}) {
+function receive(disk: MemoryDisk, texts = newFiles, fields = {}, senderSecret = secret) {
   async function* stream() {
     const digests = { logDigest: Buffer.alloc(32), salt: Buffer.alloc(32) };
     const header = encodeHeader({ ...place, ...digests, index: 7, ...fields });
-    const chunks = new SnapshotChunks(primitives, secret, header);
+    const chunks = new SnapshotChunks(primitives, senderSecret, header);
     yield header;
     for (const text of texts) yield chunks.seal(Buffer.from(text), text === "");
   }
@@ -80,6 +80,13 @@ test("snapshot: a foreign or older one leaves the store untouched", async () => 
   const disk = diskOf(oldFiles);
   for (const fields of [{ cluster: Buffer.alloc(16) }, { group: 1 }, { index: 6 }])
     await expect(receive(disk, newFiles, fields)).rejects.toThrow(/SIDECAR_FOREIGN|PEER_BEHIND/);
+  expect(storeOf(disk)).toBe("a=old,z=old");
+});
+
+test("snapshot: the store stays untouched until a chunk has authenticated the header", async () => {
+  const disk = diskOf(oldFiles);
+  await expect(receive(disk, newFiles, {}, Buffer.alloc(32))).rejects.toThrow("TAG_MISMATCH");
+  await expect(receive(disk, [])).rejects.toThrow("FORMAT_TRUNCATED");
   expect(storeOf(disk)).toBe("a=old,z=old");
 });
 

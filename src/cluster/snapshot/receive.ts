@@ -2,6 +2,9 @@
  * Replaces this node's store with a snapshot from another node. The store is incomplete while the
  * file `incoming` exists. After a crash, the next start deletes the store, and the node asks for
  * the files that it has not received yet.
+ *
+ * Hazard: the sender may be a version that does not verify its files. The receiver may lack their
+ * keys until it has opened the new store, so it verifies the checksums of what it has written.
  * @module
  */
 import { equalBytes } from "../../base/bytes.ts";
@@ -10,8 +13,11 @@ import type { DiskFile } from "../../base/ports.ts";
 import type { Position } from "../../control/positions.ts";
 import type { Primitives } from "../../platform/crypto/primitives.ts";
 import { folders, markIncoming } from "../../replica/api/data-directory.ts";
+import { parseName } from "../../storage/store/segments/format/file-names.ts";
+import { requireChecksums } from "../../storage/store/segments/recovery/verified-copy.ts";
 import { decodeHeader, SnapshotChunks } from "./chunks.ts";
 import { emptyFolder, type FilePorts, ReceivedFiles } from "./files.ts";
+import { isCorruption } from "./send.ts";
 
 export interface Receiver extends FilePorts {
   readonly senderId: string;
@@ -27,6 +33,8 @@ export interface Receiver extends FilePorts {
    * @param index - The last entry that the new store contains.
    */
   readonly replacing: (index: number) => Promise<unknown>;
+  /** If present, a corrupted segment is kept, and this function receives its number. */
+  readonly acceptCorrupted?: (number: number) => void;
 }
 
 /** Reports the bytes of this transfer. `total` is 0 if the sender has not announced it. */
@@ -59,8 +67,8 @@ async function clearStore(ports: FilePorts, dataDir: string): Promise<void> {
 /**
  * Writes the snapshot. The store must be closed.
  * @returns the index of the last entry that the new store contains.
- * @throws CRYPTO_TAG_MISMATCH, FORMAT_*, SIDECAR_FOREIGN, and the errors of the other node. The
- *   store is then empty or incomplete: try again, or call `discardIncoming`.
+ * @throws CRYPTO_TAG_MISMATCH, FORMAT_*, SIDECAR_FOREIGN, STORE_DAMAGED, and the errors of the
+ *   other node. The store is then unchanged or incomplete: try again, or call `discardIncoming`.
  */
 export async function receiveSnapshot(
   receiver: Receiver,
@@ -80,13 +88,16 @@ export async function receiveSnapshot(
     if (header.index < receiver.position.index)
       throw new StrongroomError("PEER_BEHIND", `its store is at entry ${header.index}`);
     opener = new SnapshotChunks(primitives, secret, first.value);
-    markIncoming(disk, dataDir);
-    await receiver.replacing(header.index);
-    await clearStore(receiver, dataDir);
-    for (let isLast = false; !isLast; ) {
+    for (let isFirst = true, isLast = false; !isLast; isFirst = false) {
       const next = await chunks.next();
       if (next.done === true) throw new StrongroomError("FORMAT_TRUNCATED", "a snapshot");
       const { text, last } = opener.open(Buffer.from(next.value));
+      // Only a chunk proves that the header is authentic.
+      if (isFirst) {
+        markIncoming(disk, dataDir);
+        await receiver.replacing(header.index);
+        await clearStore(receiver, dataDir);
+      }
       await files.write(text);
       isLast = last;
     }
@@ -175,8 +186,26 @@ class IncomingFiles {
         file.syncAsync((error) => (error === null ? resolve() : reject(error)));
       });
     this.close();
-    this.receiver.disk.link(`${this.directory}/${this.name}`, this.received.pathOf(this.name));
+    if (await this.isIntact())
+      this.receiver.disk.link(`${this.directory}/${this.name}`, this.received.pathOf(this.name));
     this.at = this.size = 0;
+  }
+
+  /** @throws STORE_DAMAGED, unless the receiver accepts corrupted segments. */
+  private async isIntact(): Promise<boolean> {
+    const { disk, scheduler, acceptCorrupted } = this.receiver;
+    const { kind, number } = parseName(this.name);
+    if (kind !== "segment") return true;
+    try {
+      for (const _ of requireChecksums(disk, this.directory, number)) await scheduler.yieldNow();
+      return true;
+    } catch (cause) {
+      if (!isCorruption(cause)) throw cause;
+      if (acceptCorrupted === undefined)
+        throw new StrongroomError("STORE_DAMAGED", `as received: ${cause.detail}`, { cause });
+      acceptCorrupted(number);
+      return false;
+    }
   }
 
   finish(): void {

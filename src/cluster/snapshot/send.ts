@@ -1,30 +1,53 @@
 /**
  * Sends this node's state to another node, in the form of the store's files. They contain exactly
  * the state after one log entry, encrypted under keys that every member holds. Hard links
- * preserve the files while the node continues to write and compact.
+ * preserve the files while the node continues to write and compact. The manifest and the segments
+ * are verified as they are sent. The receiver verifies the hint files, and rebuilds a wrong one.
  * @module
  */
 import { ByteWriter } from "../../base/bytes.ts";
-import type { Disk, DiskFile } from "../../base/ports.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { Disk } from "../../base/ports.ts";
 import { folders } from "../../replica/api/data-directory.ts";
-import type { HeldFiles } from "../../replica/api/peer-network.ts";
+import type { HeldFiles, SnapshotNeed } from "../../replica/api/peer-network.ts";
 import type { Replica } from "../../replica/replica.ts";
+import { manifestName, parseName } from "../../storage/store/segments/format/file-names.ts";
+import { checksumCodes, quarantineCodes } from "../../storage/store/segments/worker/read-errors.ts";
 import { chunkTextBytes, encodeHeader, SnapshotChunks, snapshotSaltBytes } from "./chunks.ts";
 import { emptyFolder, fingerprintOf } from "./files.ts";
 
 let streams = 0;
 
-/** Yields the header, then the encrypted chunks. @param wantsSize - See `SnapshotNeed`. */
+type Wishes = Pick<SnapshotNeed, "wantsSize" | "acceptsCorruption">;
+
+/** Reads a file from its start to its end. */
+interface SentFile {
+  readonly length: number;
+  read(target: Buffer): void;
+  close(): void;
+}
+
+/** True if a verification has failed because of a file's contents. */
+export const isCorruption = (error: unknown): error is StrongroomError =>
+  isStrongroomError(error, ...checksumCodes, ...quarantineCodes, "FILE_MAC_MISMATCH");
+
+/**
+ * Yields the header, then the encrypted chunks.
+ * @throws STORE_DAMAGED. If the node knows about the corruption, it sends nothing, so the receiver
+ *   keeps its own store.
+ */
 export async function* sendSnapshot(
   replica: Replica,
   secret: Uint8Array,
   held: HeldFiles,
-  wantsSize = false,
+  wishes: Wishes = {},
 ): AsyncGenerator<Buffer> {
   const { disk, options, primitives, random, keeper } = replica.node;
   const { store, place } = replica;
   const parent = `${options.dataDir}/${folders.snapshot}`;
   const directory = `${parent}/${++streams}`;
+  const [finding] = wishes.acceptsCorruption === true ? [] : replica.scrubber.findings;
+  if (finding !== undefined) throw new StrongroomError("STORE_DAMAGED", finding.detail);
   try {
     for (const path of [parent, directory])
       if (disk.status(path) === null) disk.makeDirectory(path);
@@ -39,12 +62,15 @@ export async function* sendSnapshot(
     yield header;
     const chunks = new SnapshotChunks(primitives, secret, header);
     try {
-      for await (const text of texts(replica, directory, held, wantsSize))
+      for await (const text of texts(replica, directory, held, wishes))
         yield chunks.seal(text, false);
       yield chunks.seal(Buffer.alloc(0), true);
     } finally {
       chunks.dispose();
     }
+  } catch (cause) {
+    if (!isCorruption(cause)) throw cause;
+    throw new StrongroomError("STORE_DAMAGED", cause.detail, { cause });
   } finally {
     await emptyFolder(replica.node, directory);
     removeFolder(disk, directory);
@@ -63,12 +89,13 @@ function labelOf(name: string, bytes: number, isHeld = false): Buffer {
  * Links are deleted along the way, because they keep compacted segments on the disk.
  */
 async function* texts(
-  { node }: Replica,
+  replica: Replica,
   directory: string,
   held: HeldFiles,
-  wantsSize: boolean,
+  { wantsSize = false, acceptsCorruption = false }: Wishes,
 ): AsyncGenerator<Buffer> {
-  const { disk, primitives, scheduler } = node;
+  const { disk, primitives, scheduler } = replica.node;
+  const open = openerOf(replica, directory, acceptsCorruption);
   const missing: string[] = [];
   let missingBytes = 0;
   for (const name of disk.list(directory)) {
@@ -88,24 +115,43 @@ async function* texts(
   if (wantsSize) yield labelOf("", missingBytes);
   const buffer = Buffer.alloc(chunkTextBytes);
   for (const name of missing) {
-    const file = disk.open(`${directory}/${name}`, { mode: "read" });
+    const file = open(name);
     try {
-      yield labelOf(name, file.size());
-      yield* pieces(file, buffer);
+      yield labelOf(name, file.length);
+      for (let at = 0; at < file.length; at += buffer.length) {
+        const piece = buffer.subarray(0, Math.min(buffer.length, file.length - at));
+        file.read(piece);
+        yield piece;
+        await scheduler.yieldNow();
+      }
     } finally {
       file.close();
     }
-    disk.unlink(file.path);
+    disk.unlink(`${directory}/${name}`);
   }
 }
 
-function* pieces(file: DiskFile, buffer: Buffer): Generator<Buffer> {
-  const size = file.size();
-  for (let at = 0; at < size; ) {
-    const piece = buffer.subarray(0, Math.min(buffer.length, size - at));
-    at += file.read(piece, at);
-    yield piece;
-  }
+/** Verifies the manifest, and returns a function that opens a linked file by its name. */
+function openerOf({ node, store }: Replica, directory: string, acceptsCorruption: boolean) {
+  const { bytes, state } = store.readManifest(directory);
+  const segments = new Map(state.segments.map((listed) => [listed.number, listed]));
+  return (name: string): SentFile => {
+    const { kind, number } = parseName(name);
+    const listed = kind === "segment" && !acceptsCorruption ? segments.get(number) : undefined;
+    if (listed !== undefined) return store.openLinked(directory, listed);
+    let at = 0;
+    if (name === manifestName) {
+      const read = (target: Buffer): void => {
+        at += bytes.copy(target, 0, at);
+      };
+      return { length: bytes.length, read, close() {} };
+    }
+    const file = node.disk.open(`${directory}/${name}`, { mode: "read" });
+    const read = (target: Buffer): void => {
+      at += file.read(target, at);
+    };
+    return { length: file.size(), read, close: () => file.close() };
+  };
 }
 
 /** Deletes a directory and the files in it. */

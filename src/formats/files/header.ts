@@ -14,8 +14,8 @@
 import { crc32 } from "node:zlib";
 import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
-import type { Disk } from "../../base/ports.ts";
 import { blockBytes } from "./framing.ts";
+import type { ScannedDisk } from "./scanner.ts";
 
 const bodyAt = 11;
 const crcAt = blockBytes - 4;
@@ -64,7 +64,7 @@ export function decodeFileHeader(kind: FileKind, block: Buffer, path: string): B
 /**
  * Reads the first block of a file. `decodeFileHeader` refuses the result if the file is shorter.
  */
-export function readHeaderBlock(disk: Disk, path: string): Buffer {
+export function readHeaderBlock(disk: ScannedDisk, path: string): Buffer {
   const block = Buffer.alloc(blockBytes);
   const file = disk.open(path, { mode: "read" });
   try {

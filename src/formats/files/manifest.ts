@@ -140,7 +140,7 @@ function sameMac(one: Uint8Array, other: Uint8Array): boolean {
 
 /** @returns null if there is no such file. @throws The errors of `decodeManifest`. */
 export function readManifest(
-  disk: Disk,
+  disk: Pick<Disk, "status" | "readFile">,
   path: string,
   kind: FileKind,
   keyFor: (keyId: number) => ManifestKey,

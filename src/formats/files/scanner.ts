@@ -20,6 +20,14 @@ import {
   plausibleFrame,
 } from "./framing.ts";
 
+/** What a scan needs of a file. */
+export type ScannedFile = Pick<DiskFile, "path" | "read" | "size" | "close">;
+
+/** What a scan needs of a disk. */
+export interface ScannedDisk {
+  open(path: string, options: { readonly mode: "read" }): ScannedFile;
+}
+
 interface ScanOptions {
   /** `fileSeed` of the file's number. */
   readonly seed: number;
@@ -42,7 +50,7 @@ export class FrameScanner {
   syncedThrough = 0;
   /** Block-aligned end of the frames read so far, where the next batch would start. */
   end: number;
-  private readonly file: DiskFile;
+  private readonly file: ScannedFile;
   private readonly seed: number;
   private readonly fileEnd: number;
   private cursor: number;
@@ -50,7 +58,7 @@ export class FrameScanner {
   private windowLength = 0;
   private finished = false;
 
-  constructor(file: DiskFile, options: ScanOptions) {
+  constructor(file: ScannedFile, options: ScanOptions) {
     this.file = file;
     this.seed = options.seed;
     this.cursor = options.from ?? blockBytes;

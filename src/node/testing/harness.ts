@@ -59,8 +59,8 @@ export interface TestNode {
 
 /**
  * Opens a node that does nothing merely because time passes, so that the speed of the machine does
- * not decide a test. Pass `timedFlushes` or `checksKeks` to turn that work on. The other jobs act
- * only if the test gives them a reason to.
+ * not decide a test. Pass `timedFlushes`, `scrubIntervalMs` or `checksKeks` to turn that work on.
+ * The other jobs act only if the test gives them a reason to.
  */
 export async function openTestNode(
   disk: MemoryDisk,
@@ -73,7 +73,8 @@ export async function openTestNode(
   const alarm = (event: string, detail: string): void => void alarms.push(`${event}: ${detail}`);
   const more = given !== undefined && "nowMs" in given ? { clock: given } : given;
   const deps = { disk, alarm, checksKeks: false, ...more };
-  const node = await openNode({ ...smallOptions, flushIntervalMs: Infinity, ...options }, deps);
+  const untimed = { flushIntervalMs: Infinity, scrubIntervalMs: Infinity };
+  const node = await openNode({ ...smallOptions, ...untimed, ...options }, deps);
   return {
     node,
     alarms,

@@ -105,6 +105,8 @@ export interface NodeOptions extends BucketOptions {
    * never.
    */
   readonly lockWithoutKekMs?: number | undefined;
+  /** Milliseconds between two verifications of the whole store, or Infinity. Default 7 days. */
+  readonly scrubIntervalMs?: number | undefined;
   /** Destination of the continuous backup: a directory, or `s3://BUCKET/PATH`. Default: none. */
   readonly backup?: string | undefined;
   /** Never delete objects at the destination. `strongroom backup cleanup` deletes them instead. */
@@ -186,6 +188,18 @@ export interface NodeStatus {
    * Present while the node builds search indexes that existed before, for example after a start.
    */
   readonly rebuildsSearch?: true;
+  /** Absent in versions up to 1.0.0-rc.2. */
+  readonly scrub?: ScrubStatus;
+}
+
+/** The background verification of a node's store. */
+export interface ScrubStatus {
+  /** When the last pass was complete, in milliseconds since 1970, or 0 if none has been. */
+  readonly completedMs: number;
+  readonly isRunning: boolean;
+  /** The fraction of the store that the running pass has verified. */
+  readonly share: number;
+  readonly corruptedSegments: number;
 }
 
 export interface ClusterStatus {

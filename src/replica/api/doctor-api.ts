@@ -39,10 +39,17 @@ export interface Examination {
   readonly machines?: MachineReport;
 }
 
+/** One of `count` equal ranges of the keys, in the order of their physical keys. */
+export interface KeyRange {
+  /** From 0 to `count` - 1. */
+  readonly number: number;
+  readonly count: number;
+}
+
 /** A node's reply to a request for the digest of its data. */
 export interface DigestReport {
   readonly appliedIndex: number;
-  /** Number of keys that the node has hashed so far, and its total number of keys. */
+  /** Number of keys that the node has hashed in the range, and its total number of keys. */
   readonly scanned: number;
   readonly keys: number;
   /** True if the node can compute the digest right after any later entry. */

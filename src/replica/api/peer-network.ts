@@ -24,6 +24,8 @@ export interface SnapshotNeed {
   readonly position: Position;
   /** Asks for the size of the transfer. Versions up to 1.0.0-rc.2 neither ask nor answer. */
   readonly wantsSize?: boolean;
+  /** Asks for the files as they are, because no node has an intact store. */
+  readonly acceptsCorruption?: boolean;
 }
 
 export interface SnapshotSource {
@@ -33,7 +35,7 @@ export interface SnapshotSource {
    * calls `return`.
    * @param held - The node omits the contents of these files if its own are identical.
    * @throws PEER_BEHIND unless the state contains the caller's position and the entry before
-   *   `from`.
+   *   `from`; STORE_DAMAGED if the store is corrupted.
    */
   snapshot(need: SnapshotNeed, held: HeldFiles): AsyncIterable<Buffer>;
 }

@@ -108,6 +108,7 @@ function member(shared: SharedLog, isShared = false) {
       applied: () => {},
       entryFailed: () => {},
       diskFull: () => {},
+      reread: () => {},
       halted: () => {},
       room: () => null,
       next: async () => {},

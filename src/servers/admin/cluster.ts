@@ -19,6 +19,7 @@ import {
   type RecoverLogRequest,
   type RecoverLogResponse,
   RecoverLogResponseSchema,
+  ScrubStatusSchema,
 } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
 import type { Examination } from "../../replica/api/doctor-api.ts";
@@ -140,6 +141,7 @@ export async function clusterMembers(
       featureLevel: status?.featureLevel ?? 0,
       featureLevelMax: status?.featureLevelMax ?? 0,
       ...(status?.backup && { backup: toMessage(BackupStatusSchema, status.backup) }),
+      ...(status?.scrub && { scrub: toMessage(ScrubStatusSchema, status.scrub) }),
       peerKeyFloors: status?.cluster?.peerKeyFloors ?? {},
       movedShare: status?.cluster?.movedShare,
     };

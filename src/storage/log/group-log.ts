@@ -7,7 +7,7 @@
 import type { LogIndex } from "../../base/brand.ts";
 import { entryHeaderBytes, entryHeaderIn, opcode } from "../../formats/codec/log-entry.ts";
 import type { ClusterLog } from "./cluster-log.ts";
-import type { AppendDone, LogEntry, ReplicatedLog } from "./log.ts";
+import type { AppendDone, EntryCopy, LogEntry, ReplicatedLog } from "./log.ts";
 import type { SegmentLog } from "./segments/open.ts";
 import type { LogKeyUsage } from "./segments/usage.ts";
 
@@ -81,6 +81,10 @@ export class SharedGroupLog implements GroupLog {
       this.count(read.index, dataKeyOf(read.entry), read.entry.length);
       yield read;
     }
+  }
+
+  async *copiesOf(index: LogIndex, waitMs: number): AsyncGenerator<EntryCopy> {
+    yield* this.shared.copiesOf?.(index, waitMs) ?? [];
   }
 
   private count(index: number, keyId: number | null, bytes: number): void {

@@ -17,6 +17,12 @@ export interface LogEntry {
   readonly entry: Buffer;
 }
 
+/** An entry as one server of a shared log has stored it. */
+export interface EntryCopy {
+  readonly server: string;
+  readonly entry: Buffer;
+}
+
 export interface ReplicatedLog {
   /** Index of the oldest entry kept; `last + 1` if there is none. 1 for a new log. */
   readonly first: LogIndex;
@@ -69,6 +75,13 @@ export interface ReplicatedLog {
    * @throws LOG_TRUNCATED if `from` is below `first`; FILE_FRAME_DAMAGED.
    */
   follow(from: LogIndex, to?: LogIndex): AsyncGenerator<LogEntry>;
+  /**
+   * Reads an entry from each server in turn, because the one that `follow` has used may have
+   * corrupted it. Ends early if the log is closed. Absent if there is only one copy.
+   * @param waitMs - How long to keep asking a server that does not answer, while others do.
+   * @throws LOG_TRUNCATED.
+   */
+  copiesOf?(index: LogIndex, waitMs: number): AsyncGenerator<EntryCopy>;
   /**
    * True while no other node can lead. The state in memory then contains every acknowledged write,
    * so reads need no `barrier`. Check it again in each tick of the event loop.

@@ -23,6 +23,15 @@ test("alarms: a healthy node has none, and each problem has its own", () => {
   expect(alarmsOf({}, ["backup-damaged", "rotation-failed"])).toEqual(["backup!", "encryption"]);
 });
 
+test("alarms: corruption is critical until it has been repaired", () => {
+  const corruption = [new StrongroomError("STORE_DAMAGED", "a segment").message];
+  const problem = new StrongroomError("STORE_REPAIR_LIMIT").explain();
+  const status = { ...nodeStatus, failingJobs: [{ name: "store-repair", problem }] };
+  expect(alarmsOf({ corruption })).toEqual(["service!"]);
+  expect(alarmsOf({ corruption, status })).toEqual(["service!", "service!"]);
+  expect(alarmsOf({}, ["record-damaged", "store-repaired"])).toEqual(["service"]);
+});
+
 test("alarms: a token that cannot be renewed is reported before it expires", () => {
   const problem = new StrongroomError("KEK_TOKEN_EXPIRING", "5 minutes are left").explain();
   const failingJobs = [{ name: "kek-renewal", problem }];

@@ -60,6 +60,8 @@ export function alarmIn(area: Area, isCritical: boolean, line: string): Alarm {
 const verifyBackup =
   "verify the backup, and check for a cloned node or a lifecycle rule that expires objects";
 
+const seeGuide = "see docs/operations/corruption.md";
+
 /** Logged events that leave no other trace. They are reported for ten minutes. */
 const eventAlarms: Readonly<Record<string, readonly [Area, ...Row]>> = {
   "backup-damaged": ["backup", true, "the backup has a missing or corrupted object", verifyBackup],
@@ -89,6 +91,14 @@ const eventAlarms: Readonly<Record<string, readonly [Area, ...Row]>> = {
     ...(["encryption", true, "no KEK can unwrap the data keys, so the node will stop"] as const),
     "repair a KEK before --lock-without-kek expires",
   ],
+  "log-end-discarded": [
+    ...(["service", false, "the start has discarded an incomplete write in the log"] as const),
+    `unless a crash has interrupted that write, check the disk, and ${seeGuide}`,
+  ],
+  "log-entry-corrupted": [
+    ...(["service", false, "a member of etcd has returned a corrupted log entry"] as const),
+    `check the disks of etcd, and ${seeGuide}`,
+  ],
   "position-unrecorded": [
     "service",
     false,
@@ -97,11 +107,15 @@ const eventAlarms: Readonly<Record<string, readonly [Area, ...Row]>> = {
   ],
   "record-damaged": [
     ...(["service", true, "a stored record is corrupted"] as const),
-    "run `strongroom verify`, compare the data with a backup, and delete nothing",
+    `run \`strongroom verify\`, delete no files, and ${seeGuide}`,
   ],
   "search-indexing-failed": [
     ...(["service", false, "documents cannot be read for a search index"] as const),
     "read the node's log, check the disk, and run `strongroom verify`",
+  ],
+  "store-repaired": [
+    ...(["service", false, "the store was corrupted, and has been repaired"] as const),
+    `check the disk, and ${seeGuide}`,
   ],
   "rewrite-failed": ["encryption", false, "a rewrite cannot finish", "read the node's log"],
   "rotation-failed": ["encryption", false, "a key rotation failed", "read the node's log"],
@@ -116,7 +130,7 @@ function stateAlarms({ status }: Snapshot["node"]): Alarm[] {
   return [alarmIn("service", true, `the node is refusing writes: ${writesRefused}`)];
 }
 
-function serviceRows({ node: { disk, store, index }, audit }: Facts): (Row | false)[] {
+function serviceRows({ node: { disk, index }, audit }: Facts): (Row | false)[] {
   return [
     disk.freeBytes < reservesMin * disk.reserveBytes && [
       false,
@@ -128,16 +142,25 @@ function serviceRows({ node: { disk, store, index }, audit }: Facts): (Row | fal
       "the key index has used over 90% of its memory; at 100%, keys are evicted or refused",
       "delete keys, give the nodes more memory, or move slots to another group",
     ],
-    store.damage.length > 0 && [
-      true,
-      "some store segments are corrupted or unreadable",
-      "keep the directory, restore a backup to another one, and compare them",
-    ],
     audit?.failing === true && [
       false,
       "the audit log cannot be written",
       "free some disk space, or correct the file's permissions",
     ],
+  ];
+}
+
+function corruptionAlarms({ corruption, status }: Snapshot["node"]): Alarm[] {
+  if (corruption.length === 0) return [];
+  const what = `some store segments are corrupted or unreadable, such as ${corruption[0]}`;
+  const todo =
+    status.cluster === undefined
+      ? `keep the directory, and overwrite the unreadable keys or restore a backup; ${seeGuide}`
+      : `the node repairs itself once another one has verified its store; ${seeGuide}`;
+  const waits = (status.failingJobs ?? []).filter(({ name }) => name === "store-repair");
+  return [
+    alarmOf("service", [true, what, todo]),
+    ...waits.map(({ problem }) => alarmIn("service", true, problem)),
   ];
 }
 
@@ -199,7 +222,7 @@ function renewalAlarms({ status: { failingJobs = [] } }: Snapshot["node"]): Alar
 }
 
 /** The jobs whose failures have alarms of their own. */
-const reportedJobs = /^(backup|erasure|kek-renewal|search-indexing)|etcd-access$/;
+const reportedJobs = /^(backup|erasure|kek-renewal|search-indexing|store-repair)|etcd-access$/;
 
 function jobAlarms({ status, stuckJobs }: Snapshot["node"]): Alarm[] {
   const isSuspended = ({ problem }: { problem: string }) => problem.startsWith("[JOB_SUSPENDED]");
@@ -220,8 +243,10 @@ export type Facts = Pick<Snapshot, "node" | "keyring" | "capability" | "audit">;
 export function nodeAlarms(facts: Facts, events: readonly string[]): Alarm[] {
   const inArea = (area: Area, rows: (Row | false)[]) =>
     rows.flatMap((row) => (row === false ? [] : [alarmOf(area, row)]));
+  const isRepaired = events.includes("store-repaired") && facts.node.corruption.length === 0;
   return [
     ...stateAlarms(facts.node),
+    ...corruptionAlarms(facts.node),
     ...inArea("service", [...serviceRows(facts), ...searchRows(facts)]),
     ...inArea("encryption", encryptionRows(facts)),
     ...renewalAlarms(facts.node),
@@ -229,6 +254,7 @@ export function nodeAlarms(facts: Facts, events: readonly string[]): Alarm[] {
     ...kekWarnings(facts.keyring).map((line) => alarmIn("encryption", /^no KEK/.test(line), line)),
     ...Object.entries(eventAlarms)
       .filter(([event]) => events.includes(event))
+      .filter(([event]) => event !== "record-damaged" || !isRepaired)
       .map(([, [area, ...row]]) => alarmOf(area, row)),
   ];
 }

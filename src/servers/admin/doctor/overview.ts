@@ -17,6 +17,7 @@ import {
   type GetHealthResponse,
   GetHealthResponseSchema,
   type GroupHealthSchema,
+  ScrubStatusSchema,
 } from "../../../proto/strongroom/admin/v1/admin_pb.ts";
 import type { ClusterMembership } from "../../../replica/api/peer-api.ts";
 import { definePeerCall } from "../../../replica/api/peer-call.ts";
@@ -148,6 +149,7 @@ export class Overview {
       uptimeMs: BigInt(Math.round(node.uptimeMs)),
       connections: this.#commands()?.connections ?? 0,
       diskFreeBytes: BigInt(Math.round(node.disk.freeBytes)),
+      ...(node.status.scrub && { scrub: toMessage(ScrubStatusSchema, node.status.scrub) }),
     });
   }
 

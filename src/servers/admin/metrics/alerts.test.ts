@@ -69,6 +69,7 @@ const cases: readonly Case[] = [
   ["BackupGap", 6, { 'strongroom_alarms_total{event="backup-gap"}': event }],
   ["RedisReplicaDropped", 6, { 'strongroom_alarms_total{event="redis-replica-dropped"}': event }],
   ["BackupDisturbed", 6, { 'strongroom_alarms_total{event="backup-new-timeline"}': event }],
+  ["CorruptionFound", 6, { 'strongroom_alarms_total{event="store-corrupted"}': event }],
   ["StoreDamaged", 6, { strongroom_store_damaged_segments: event }],
   ["NotEncrypted", 61, { strongroom_encryption_enabled: always(0) }],
   [

@@ -131,7 +131,17 @@ const store: readonly Family[] = [
   gauge(
     "strongroom_store_damaged_segments",
     "Segments that are corrupted or could not be read",
-    ({ node }) => node.store.damage.length,
+    ({ node }) => node.corruption.length,
+  ),
+  gauge(
+    "strongroom_scrub_completed_timestamp_seconds",
+    "When the scrubber last completed a pass over the whole store; 0 if it never has",
+    statusOf((s) => (s.scrub?.completedMs ?? 0) / 1000),
+  ),
+  gauge(
+    "strongroom_scrub_progress_ratio",
+    "Fraction of the store that the current pass has verified; 1 between passes",
+    statusOf((s) => (s.scrub?.isRunning === true ? s.scrub.share : 1)),
   ),
   counter(
     "strongroom_store_flushes_total",

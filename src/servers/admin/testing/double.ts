@@ -152,6 +152,7 @@ export class NodeDouble implements AdminBackend, KeyOperations {
     return {
       status: this.nodeState,
       stuckJobs: [],
+      corruption: [],
       uptimeMs: 1000,
       queues: { queues: 1, visible: 2, inFlight: 1, delayed: 0, oldestAgeMs: 5000 },
       search: {

@@ -15,10 +15,10 @@ import type { LogEntry } from "../log.ts";
 import type { EtcdChannel } from "./client/channel.ts";
 import type { KeyValue } from "./client/responses.ts";
 import { GrowingTimeout } from "./client/timeouts.ts";
-import { decodeValue } from "./format/entry-value.ts";
+import { entryIn } from "./copies.ts";
 import { type GroupKeys, indexIn } from "./format/keys.ts";
 import type { EtcdLogLimits } from "./format/limits.ts";
-import { readParts, type Transact } from "./format/parts.ts";
+import type { Transact } from "./format/parts.ts";
 import { type Continuity, compareWithLog, type Held } from "./group/position.ts";
 import { readGroup } from "./group/read.ts";
 import type { LogTail } from "./group/tail.ts";
@@ -202,13 +202,9 @@ export class Follower {
   }
 
   private async entryIn(index: number, value: Buffer): Promise<Buffer> {
-    const { pages, keys, limits } = this.deps;
-    const content = decodeValue(value);
-    if (Buffer.isBuffer(content)) return content;
-    if (content.bytes > limits.entryBytesMax)
-      throw new StrongroomError("FORMAT_RANGE", `an entry of ${content.bytes} bytes`);
+    const { pages } = this.deps;
     const transact: Transact = (read) => this.transfer((ms) => pages.transact(read, ms));
-    const entry = await readParts(transact, keys, index, content);
+    const entry = await entryIn(this.deps, transact, index, value);
     if (entry === null) throw new StrongroomError("LOG_TRUNCATED", `entry ${index}`);
     return entry;
   }

@@ -19,8 +19,9 @@ import {
   liveOthers,
   type Member,
 } from "../cluster-log.ts";
-import type { AppendDone, LogEntry } from "../log.ts";
+import type { AppendDone, EntryCopy, LogEntry } from "../log.ts";
 import { EtcdChannel, type EtcdServers, isDenied, isFull } from "./client/channel.ts";
+import { EntryCopies } from "./copies.ts";
 import { Follower } from "./follow.ts";
 import type { GroupKeys } from "./format/keys.ts";
 import type { EtcdLogLimits } from "./format/limits.ts";
@@ -96,6 +97,7 @@ export class EtcdLog implements ClusterLog {
   private readonly leadership: EtcdLeader;
   private readonly appender: Appender;
   private readonly follower: Follower;
+  private readonly copies: EntryCopies;
   private readonly barriers: Barrier;
   private readonly truncator: Truncator;
   private readonly compaction: Compaction;
@@ -152,6 +154,7 @@ export class EtcdLog implements ClusterLog {
     this.space = space;
     this.appender = new Appender({ ...leading, channel: append, inFlightMax });
     this.follower = new Follower({ ...leading, pages });
+    this.copies = new EntryCopies({ ...ports, servers: options.servers });
     this.stall = new StallWatch(validMs);
     this.barriers = new Barrier({ ...leading, runningMs });
     this.truncator = new Truncator({ ...leading, channel: channels.space });
@@ -288,6 +291,10 @@ export class EtcdLog implements ClusterLog {
 
   follow(from: LogIndex, to?: LogIndex): AsyncGenerator<LogEntry> {
     return this.follower.follow(from, to);
+  }
+
+  copiesOf(index: LogIndex, waitMs: number): AsyncGenerator<EntryCopy> {
+    return this.copies.of(index, waitMs);
   }
 
   get leads(): boolean {
@@ -444,6 +451,7 @@ export class EtcdLog implements ClusterLog {
     this.observer.stop();
     this.leadership.stop();
     for (const channel of Object.values(this.channels)) channel.close();
+    this.copies.close();
     this.changed.notify();
   }
 }

@@ -42,6 +42,8 @@ export function openSegmentLog(options: SegmentLogOptions): SegmentLog {
 
 export class SegmentLog implements ReplicatedLog {
   readonly limits: SegmentLogLimits;
+  /** See `RecoveredLog.discarded`. */
+  readonly discarded: string | null;
   private readonly disk: Disk;
   private readonly files: SegmentFiles;
   private readonly scheduler: Scheduler;
@@ -60,6 +62,7 @@ export class SegmentLog implements ReplicatedLog {
     this.disk = disk;
     this.scheduler = scheduler;
     this.limits = limits;
+    this.discarded = survey.discarded;
     this.files = new SegmentFiles({ disk, directory, identity, limits, scheduler, survey });
     this.memory = new BatchBufferPool(disk, limits.batchBytesMax);
     const prewriter = new Preallocator(disk, limits.fileBytes);

@@ -15,10 +15,16 @@
  * @module
  */
 import { join } from "node:path";
-import { readRounded64 } from "../../../base/bytes.ts";
+import { putSafe64, readRounded64 } from "../../../base/bytes.ts";
 import { StrongroomError } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/ports.ts";
-import { blockBytes, fileSeed } from "../../../formats/files/framing.ts";
+import {
+  blockBytes,
+  fileSeed,
+  frameHeaderBytes,
+  frameIsWhole,
+  plausibleFrame,
+} from "../../../formats/files/framing.ts";
 import { decodeFileHeader, readHeaderBlock } from "../../../formats/files/header.ts";
 import { readManifest } from "../../../formats/files/manifest.ts";
 import { FrameScanner } from "../../../formats/files/scanner.ts";
@@ -67,6 +73,8 @@ export interface RecoveredLog {
   readonly files: LogFile[];
   /** Index of the last entry found; first - 1 if there is none. */
   readonly last: number;
+  /** Where a write after that entry has left an unusable batch, or null. */
+  readonly discarded: string | null;
   readonly free: FreeFile[];
   /** Paths of leftover files without useful data. */
   readonly leftOver: string[];
@@ -106,7 +114,33 @@ export function recoverLog(disk: Disk, directory: string, identity: LogIdentity)
     else leftOver.push(checkUnlisted(disk, file, state, next));
   }
   if (state !== null) checkEnd(state, next - 1, directory);
-  return { state, files, last: next - 1, free, leftOver };
+  // A clean shutdown has recorded the last entry, so anything after it was never acknowledged.
+  const torn = state?.clean === false ? files.find((one) => hasTornBatch(disk, one, next)) : null;
+  const discarded = torn == null ? null : `${torn.path} at offset ${torn.end}, from entry ${next}`;
+  return { state, files, last: next - 1, discarded, free, leftOver };
+}
+
+/**
+ * True if the frames of a file end at a batch that starts with entry `next`. A file may also end
+ * with zeros, or with frames from its earlier use, whose entries are older. A torn write cannot be
+ * told from a batch that was durable and has decayed since.
+ */
+function hasTornBatch(disk: Disk, { path, seed, end }: LogFile, next: number): boolean {
+  const file = disk.open(path, { mode: "read" });
+  try {
+    const head = Buffer.alloc(frameHeaderBytes + batchHeaderBytes);
+    if (file.read(head, end) < head.length) return false;
+    if (readRounded64(head, frameHeaderBytes) === next) return true;
+    // The index itself may be the corrupted field.
+    const length = plausibleFrame(head, 0, end, file.size());
+    if (length < batchHeaderBytes) return false;
+    const frame = Buffer.allocUnsafeSlow(frameHeaderBytes + length);
+    file.read(frame, end);
+    putSafe64(frame, next, frameHeaderBytes);
+    return frameIsWhole(frame, 0, length, seed, end);
+  } finally {
+    file.close();
+  }
 }
 
 function readState(disk: Disk, directory: string, identity: LogIdentity): LogState | null {

@@ -33,7 +33,13 @@ import { finishRecovery } from "./recovery/finish-recovery.ts";
 import { linkStoreFiles, listStoreFiles, type StoreFile } from "./recovery/list-files.ts";
 import { runPaced } from "./recovery/paced.ts";
 import { type Recovered, recover, recoverInSteps } from "./recovery/recover.ts";
-import { type VerifyVisitor, verifySegment } from "./recovery/verify.ts";
+import { readVerifiedManifest, VerifiedSegment } from "./recovery/verified-copy.ts";
+import {
+  type ListedSegment,
+  requireIntact,
+  type VerifyVisitor,
+  verifySegment,
+} from "./recovery/verify.ts";
 import { ManifestWriter } from "./state/manifest-writer.ts";
 import type { Segment, StoreState } from "./state/store-state.ts";
 import { statsOf } from "./stats.ts";
@@ -104,7 +110,11 @@ export class SegmentStore implements Store {
     );
     const exists = (number: number): boolean => this.hasSegment(number);
     const prefix = storagePrefix(place);
-    this.reader = new SegmentReader({ disk, primitives, keys, prefix, exists }, this.warmer);
+    const { suspects } = this.storeState;
+    this.reader = new SegmentReader(
+      { disk, primitives, keys, prefix, exists, suspects },
+      this.warmer,
+    );
     this.expiry = new IndexCursor(this.storeState.index);
     this.sampling = new IndexCursor(this.storeState.index);
     const input = { directory, place, primitives, keys, scheduler, random };
@@ -476,6 +486,40 @@ export class SegmentStore implements Store {
   verify(segment: Segment, visitor: VerifyVisitor): Generator<number, unknown> {
     const { header, path, length, lastMac } = segment;
     return verifySegment(this.options, header, path, { length, lastMac }, visitor);
+  }
+
+  /** All segments, including the open one, in no particular order. */
+  get segments(): ReadonlyMap<number, Segment> {
+    return this.storeState.segments;
+  }
+
+  /** See `StoreState.suspects`. */
+  get suspects(): Set<number> {
+    return this.storeState.suspects;
+  }
+
+  /** Verifies what has been flushed to a segment so far; see `requireIntact`. */
+  requireIntact({ header, headerMac, path, length, lastMac }: Segment): Generator<number, void> {
+    return requireIntact(this.options, path, { number: header.number, headerMac, length, lastMac });
+  }
+
+  /**
+   * Reads and verifies the manifest.
+   * @param directory - The store's own, or one that `linkFiles` has filled.
+   */
+  readManifest(directory = this.options.directory) {
+    return readVerifiedManifest({ ...this.options, directory });
+  }
+
+  /** Writes the manifest again from the state in memory, and closes the open segment. */
+  rewriteManifest(): Promise<void> {
+    return this.inTurn(() => this.flusher.closeAll(async () => {}));
+  }
+
+  /** Opens a segment in a directory that `linkFiles` has filled, in order to copy it. */
+  openLinked(directory: string, listed: ListedSegment): VerifiedSegment {
+    const failed = (): void => void this.suspects.add(listed.number);
+    return new VerifiedSegment({ ...this.options, directory }, listed, failed);
   }
 
   /** Number of records sealed and opened, and of failed reads by error code. */

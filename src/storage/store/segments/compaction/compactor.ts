@@ -50,7 +50,7 @@ const pauseMsMax = 50;
 
 /** A compaction to run, and its reason, which determines the copy rate. */
 interface Work {
-  readonly reason: "space" | "order" | "background" | "purge";
+  readonly reason: "space" | "order" | "background" | "purge" | "repair";
   /** For `order` and `background`: the key that the victims are sealed under. */
   readonly keyId: number;
   readonly victims: readonly Segment[];
@@ -227,7 +227,11 @@ export class Compactor {
       // The key may change before the output is created.
       stopping: () => this.withdrawn(work) || this.awaitsDeletions(work),
       throttle: (bytes) => this.throttle(work, bytes),
-      quarantine: (victim, error) => this.aside.add(victim, error),
+      quarantine: (victim, error) => {
+        if (work.reason === "repair") return;
+        this.parts.storeState.suspects.add(victim.header.number);
+        this.aside.add(victim, error);
+      },
       discarding: (physical, at) => this.discarding?.(physical, at),
     });
   }
@@ -285,7 +289,7 @@ export class Compactor {
     const urgency = this.urgency();
     const forSpace =
       this.options.bytesPerSecond * urgency * (this.parts.warmer.busy ? busyShare : 1);
-    if (reason === "space" || reason === "purge") return forSpace;
+    if (reason !== "order" && reason !== "background") return forSpace;
     const order = this.orders.of(keyId);
     const wished = order?.bytesPerSecond ?? this.options.backgroundBytesPerSecond;
     return urgency > 1 ? Math.max(wished, forSpace) : wished;
@@ -416,6 +420,20 @@ export class Compactor {
       return { ...nothing, victims };
     };
     while (await this.once(pick));
+  }
+
+  /**
+   * Tries to replace a corrupted segment, even one in quarantine. That succeeds if the corruption
+   * affects no live record. Otherwise nothing changes.
+   * @throws STORE_*, if the segment is open and cannot be closed.
+   */
+  async replace(segment: Segment): Promise<void> {
+    if (!segment.closed) await this.rotate();
+    const { segments } = this.parts.storeState;
+    await this.once(() => {
+      const isListed = segments.has(segment.header.number) && !segment.leaving;
+      return { reason: "repair", keyId: 0, victims: this.fitting(isListed ? [segment] : []) };
+    });
   }
 
   /** Returns the work left for a key, minus the progress of the running compaction. */

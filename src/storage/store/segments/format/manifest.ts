@@ -148,7 +148,7 @@ export function encodeManifestState(
 export function readState(
   primitives: Primitives,
   keys: StorageKeys,
-  disk: Disk,
+  disk: Pick<Disk, "status" | "readFile">,
   directory: string,
   place: SealedPlace,
 ): { keyId: number; state: ManifestState } | null {

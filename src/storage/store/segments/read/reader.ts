@@ -55,6 +55,8 @@ interface ReaderDeps {
   readonly prefix: Uint8Array;
   /** False once a compaction has replaced the segment with this number. */
   readonly exists: (number: number) => boolean;
+  /** Receives the number of each segment in which a read fails. */
+  readonly suspects: Set<number>;
 }
 
 class Opened implements OpenedRecord {
@@ -229,6 +231,7 @@ export class SegmentReader {
       if (cause === cold) throw cause;
       const path = `${segment.path} at offset ${offset}`;
       this.failed(cause);
+      this.deps.suspects.add(segment.header.number);
       if (isStrongroomError(cause, "STORE_RECORD_DAMAGED", "CRYPTO_KEY_UNKNOWN")) throw cause;
       const ours = isStrongroomError(cause);
       const code = ours ? "STORE_RECORD_DAMAGED" : "STORE_READ_FAILED";

@@ -6,6 +6,7 @@
 
 import type { Disk } from "../../../../base/ports.ts";
 import { readHeaderBlock } from "../../../../formats/files/header.ts";
+import type { ScannedDisk } from "../../../../formats/files/scanner.ts";
 import type { SealedPlace } from "../../../../formats/sealed/place.ts";
 import type { Primitives } from "../../../../platform/crypto/primitives.ts";
 import { isSystemError } from "../../../../platform/disk/path-errors.ts";
@@ -34,8 +35,13 @@ export interface StoreFiles {
   readonly keys: StorageKeys;
 }
 
+/** What it takes to read and authenticate one segment. */
+export interface SegmentSource extends Omit<StoreFiles, "disk" | "directory"> {
+  readonly disk: ScannedDisk;
+}
+
 /** @throws CRYPTO_KEY_UNKNOWN, and the errors of `decodeSegmentHeader` and `checkHeaderMac`. */
-export function readSegmentHeader(source: StoreFiles, number: number, path: string): ReadHeader {
+export function readSegmentHeader(source: SegmentSource, number: number, path: string): ReadHeader {
   const { disk, place, primitives, keys } = source;
   const read = decodeSegmentHeader(place, number, readHeaderBlock(disk, path), path);
   withSegmentMac(primitives, keys, read.header, (mac) => checkHeaderMac(place, read, mac, path));

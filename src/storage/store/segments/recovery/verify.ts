@@ -3,9 +3,12 @@
  * decrypting it. It runs in steps, so that it does not block clients.
  * @module
  */
+import { equalBytes } from "../../../../base/bytes.ts";
+import { isStrongroomError, StrongroomError } from "../../../../base/errors.ts";
 import { storagePrefix } from "../../../../formats/sealed/place.ts";
-import { RecordOpener, recordPlaceBytes } from "../../../../formats/sealed/record.ts";
+import { RecordOpener } from "../../../../formats/sealed/record.ts";
 import type { SegmentHeader } from "../format/header.ts";
+import type { ManifestSegment } from "../format/manifest.ts";
 import { segmentMacKey, segmentSubkey } from "../format/segment-keys.ts";
 import {
   type ScanResult,
@@ -13,47 +16,24 @@ import {
   scanInSteps,
   scanTarget,
 } from "../worker/segment-scan.ts";
-import type { StoreFiles } from "./segment-files.ts";
-
-type VerifyDeps = Omit<StoreFiles, "directory">;
+import { readSegmentHeader, type SegmentSource } from "./segment-files.ts";
 
 export interface VerifyVisitor {
+  /** If true, the result lists no records, so the memory does not depend on their number. */
+  readonly omitsEntries?: boolean;
   /** A put was decrypted. In an unencrypted segment: its checksum matches. */
   record(): void;
   /** A put could not be decrypted. */
   failed(offset: number, error: unknown): void;
 }
 
-/** Decrypts copies of the puts, because commit MACs are computed over the encrypted bytes. */
-class CopyOpener {
-  private readonly opener: RecordOpener | null;
-  private copy = Buffer.alloc(64 * 1024);
-
-  constructor({ keys, primitives, place }: VerifyDeps, header: SegmentHeader) {
-    if (header.keyId === 0) {
-      this.opener = null;
-      return;
-    }
-    const subkey = segmentSubkey(keys, header);
-    this.opener = new RecordOpener(primitives, subkey, storagePrefix(place), header.keyId);
-    subkey.fill(0);
-  }
-
-  open(buffer: Buffer, at: number, length: number, offset: number): void {
-    if (this.opener === null) return;
-    const end = recordPlaceBytes + length;
-    if (this.copy.length < end) this.copy = Buffer.allocUnsafeSlow(end);
-    buffer.copy(this.copy, recordPlaceBytes, at, at + length);
-    try {
-      this.opener.open(this.copy, recordPlaceBytes, length, offset);
-    } finally {
-      this.copy.fill(0, 0, end);
-    }
-  }
-
-  dispose(): void {
-    this.opener?.dispose();
-  }
+/** Null for an unencrypted segment. */
+function openerOf({ keys, primitives, place }: SegmentSource, header: SegmentHeader) {
+  if (header.keyId === 0) return null;
+  const subkey = segmentSubkey(keys, header);
+  const opener = new RecordOpener(primitives, subkey, storagePrefix(place), header.keyId);
+  subkey.fill(0);
+  return opener;
 }
 
 /**
@@ -62,7 +42,7 @@ class CopyOpener {
  *   segment as a whole cannot be verified.
  */
 export function* verifySegment(
-  deps: VerifyDeps,
+  deps: SegmentSource,
   header: SegmentHeader,
   path: string,
   closed: ScanTarget["closed"],
@@ -71,19 +51,47 @@ export function* verifySegment(
   const raw = segmentMacKey(deps.primitives, deps.keys, header);
   const mac = deps.primitives.mac(raw);
   raw.fill(0);
-  const opener = new CopyOpener(deps, header);
+  const opener = openerOf(deps, header);
   const put = (buffer: Buffer, at: number, bytes: number, offset: number): void => {
     try {
-      opener.open(buffer, at, bytes, offset);
+      opener?.open(buffer, at, bytes, offset);
       visitor.record();
     } catch (error) {
       visitor.failed(offset, error);
+    } finally {
+      buffer.fill(0, at, at + bytes);
     }
   };
   try {
-    return yield* scanInSteps(deps.disk, scanTarget(header, path, closed), mac, { put });
+    const { omitsEntries } = visitor;
+    const target = scanTarget(header, path, closed);
+    return yield* scanInSteps(deps.disk, target, mac, { put, omitsEntries });
   } finally {
-    opener.dispose();
+    opener?.dispose();
     mac.dispose();
   }
+}
+
+/** The fields of a manifest's entry that identify the contents of a segment. */
+export type ListedSegment = Pick<ManifestSegment, "number" | "length" | "lastMac" | "headerMac">;
+
+/**
+ * Verifies the header and the first `length` bytes of a segment, up to the first corruption. Yields
+ * the number of bytes read since the last step.
+ * @throws the errors of `readSegmentHeader` and `verifySegment`; STORE_FOREIGN; CRYPTO_* with the
+ *   offset of a record that cannot be decrypted although its checksum matches.
+ */
+export function* requireIntact(
+  source: SegmentSource,
+  path: string,
+  listed: ListedSegment,
+): Generator<number, void> {
+  const { header, mac } = readSegmentHeader(source, listed.number, path);
+  if (!equalBytes(mac, listed.headerMac))
+    throw new StrongroomError("STORE_FOREIGN", `${path}: a different segment has this number`);
+  const failed = (offset: number, cause: unknown): never => {
+    if (!isStrongroomError(cause)) throw cause;
+    throw new StrongroomError(cause.code, `${path} at offset ${offset}`, { cause });
+  };
+  yield* verifySegment(source, header, path, listed, { omitsEntries: true, record() {}, failed });
 }

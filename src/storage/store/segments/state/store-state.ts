@@ -62,6 +62,8 @@ export class StoreState {
   readonly segments = new Map<number, Segment>();
   readonly index: RecordIndex;
   readonly controls = new Controls();
+  /** The numbers of the segments in which a read has failed, until they are verified. */
+  readonly suspects = new Set<number>();
   /** Sequence number of the next record; higher than any on disk. */
   nextSequence = 1;
   private readonly dropSweep: IndexCursor;

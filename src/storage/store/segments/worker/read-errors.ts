@@ -22,6 +22,17 @@ export const quarantineCodes: readonly ErrorCode[] = [
   "STORE_READ_FAILED",
 ];
 
+/**
+ * Errors that mean a failed checksum, or a file that has lost durable data. A missing key, an
+ * unknown format or a foreign file has another code, because replacing the store is no remedy.
+ */
+export const checksumCodes: readonly ErrorCode[] = [
+  "STORE_DAMAGED",
+  "FILE_FRAME_DAMAGED",
+  "FILE_HEADER_DAMAGED",
+  "FILE_MANIFEST_DAMAGED",
+];
+
 /** Calls `read`, which must only read `path`. @throws STORE_READ_FAILED for system errors. */
 export function reading<T>(path: string, read: () => T): T {
   try {

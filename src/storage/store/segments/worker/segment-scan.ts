@@ -9,7 +9,7 @@
  */
 import { ByteWriter, detachBuffer, equalBytes } from "../../../../base/bytes.ts";
 import { StrongroomError } from "../../../../base/errors.ts";
-import type { Disk, DiskFile } from "../../../../base/ports.ts";
+import type { Disk } from "../../../../base/ports.ts";
 import {
   type CommitFields,
   checkRecord,
@@ -21,7 +21,11 @@ import {
   readCommit,
 } from "../../../../formats/codec/record.ts";
 import { blockBytes, fileSeed, frameHeaderBytes } from "../../../../formats/files/framing.ts";
-import { FrameScanner } from "../../../../formats/files/scanner.ts";
+import {
+  FrameScanner,
+  type ScannedDisk,
+  type ScannedFile,
+} from "../../../../formats/files/scanner.ts";
 import type { MacKey } from "../../../../platform/crypto/primitives.ts";
 import type { SegmentHeader } from "../format/header.ts";
 import { HintEntries } from "../format/hint.ts";
@@ -64,6 +68,8 @@ export interface ScanResult {
 }
 
 interface ScanVisitor {
+  /** If true, the result has no entries and no proofs, which grow with the number of records. */
+  readonly omitsEntries?: boolean | undefined;
   /** A put, possibly from a run without a commit. The visitor may decrypt its body in place. */
   put?(buffer: Buffer, bodyAt: number, length: number, offset: number): void;
   commit?(commit: CommitFields, mac: Buffer): void;
@@ -97,7 +103,7 @@ class SegmentScan {
   }
 
   /** Yields at regular intervals, so that other work can run on the thread. */
-  *run(file: DiskFile): Generator<number> {
+  *run(file: ScannedFile): Generator<number> {
     let pauseAt = pauseBytes;
     const end = this.target.closed?.length ?? file.size();
     const windowBytes = Math.min(windowBytesMax, Math.max(end, blockBytes));
@@ -116,9 +122,7 @@ class SegmentScan {
       const kind = checkRecord(buffer, bodyAt, bodyLength, this.target.sealed);
       if (kind !== kindCommit) {
         this.digest.add(buffer, bodyAt - frameHeaderBytes, bodyLength, this.target.sealed);
-        this.entries.add(buffer, bodyAt, bodyLength, scanner.position);
-        if (!this.target.sealed && kind !== kindControl)
-          this.proofs.bytes(kind === kindPut ? this.digest.proof : noProof);
+        if (this.visitor.omitsEntries !== true) this.addEntry(scanner, kind);
         if (kind === kindPut) this.visitor.put?.(buffer, bodyAt, bodyLength, scanner.position);
       } else if (!this.commit(buffer, bodyAt)) {
         this.broken(scanner);
@@ -131,6 +135,12 @@ class SegmentScan {
     this.entries.reset(this.mark);
     detachBuffer(scanner.buffer);
     this.digest.dispose();
+  }
+
+  private addEntry({ buffer, bodyAt, bodyLength, position }: FrameScanner, kind: number): void {
+    this.entries.add(buffer, bodyAt, bodyLength, position);
+    if (!this.target.sealed && kind !== kindControl)
+      this.proofs.bytes(kind === kindPut ? this.digest.proof : noProof);
   }
 
   private commit(buffer: Buffer, at: number): boolean {
@@ -171,7 +181,7 @@ class SegmentScan {
  * @throws STORE_DAMAGED, FILE_FRAME_DAMAGED, FORMAT_*, or Node's errors.
  */
 export function* scanInSteps(
-  disk: Disk,
+  disk: ScannedDisk,
   target: ScanTarget,
   mac: MacKey,
   visitor: ScanVisitor = {},

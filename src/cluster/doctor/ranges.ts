@@ -1,0 +1,62 @@
+/**
+ * Compares a group's nodes one range of keys after the other, each at its own log index, and
+ * combines the results. Hazard: a node needs 32 bytes for each key that it compares, and its memory
+ * budget has no room for a second index.
+ * @module
+ */
+import type { Clock } from "../../base/ports.ts";
+import type { Comparison, KeyRange } from "../../replica/api/doctor-api.ts";
+
+type Replicas = Comparison["replicas"];
+
+/** After this long without a step, the operator has given up, and the next one starts over. */
+const idleMsMax = 15_000;
+
+/** Nodes keep the same variant only if they agree in both results. */
+function combine(earlier: Replicas | null, replicas: Replicas): Replicas {
+  if (earlier === null) return replicas;
+  const variants: string[] = [];
+  return replicas.map((now) => {
+    const before = earlier.find(({ nodeId }) => nodeId === now.nodeId);
+    const failure = before === undefined ? "it has joined during the comparison" : before.failure;
+    const scanned = now.scanned + (before?.scanned ?? 0);
+    if (before === undefined || before.variant === 0 || now.variant === 0)
+      return { ...now, scanned, variant: 0, failure: failure || now.failure };
+    const both = `${before.variant} ${now.variant}`;
+    if (!variants.includes(both)) variants.push(both);
+    return { ...now, scanned, keys: before.keys + now.keys, variant: variants.indexOf(both) + 1 };
+  });
+}
+
+export class RangeComparison {
+  private current: { readonly range: KeyRange; readonly results: Replicas | null } | null = null;
+  private steppedMs = 0;
+
+  /**
+   * Performs one step, like `compareReplicas`.
+   * @param count - The number of ranges, if this step begins a comparison.
+   * @param compare - Performs one step for a range.
+   */
+  async step(
+    clock: Pick<Clock, "monotonicMs">,
+    count: number,
+    compare: (range: KeyRange) => Promise<Comparison>,
+  ): Promise<Comparison> {
+    if (clock.monotonicMs() - this.steppedMs > idleMsMax) this.current = null;
+    const { range, results } = this.current ?? { range: { number: 0, count }, results: null };
+    const step = await compare(range);
+    this.steppedMs = clock.monotonicMs();
+    const replicas = combine(results, step.replicas);
+    const number = range.number + 1;
+    if (!step.isDone) this.current = { range, results };
+    else if (number < range.count && replicas.some(({ variant }) => variant > 0))
+      this.current = { range: { ...range, number }, results: replicas };
+    else this.current = null;
+    if (this.current === null || range.count === 1) return { ...step, replicas };
+    // Until the end, `keys` is the total that `scanned` approaches.
+    const totalOf = ({ scanned }: Replicas[number]): number =>
+      Math.ceil(Math.max(scanned, (scanned * range.count) / number));
+    const progress = replicas.map((one) => ({ ...one, keys: totalOf(one), variant: 0 }));
+    return { isDone: false, index: 0, replicas: progress };
+  }
+}

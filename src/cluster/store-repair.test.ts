@@ -1,0 +1,230 @@
+// Goal: corruption on one member never reaches another one, heals without an operator, and never
+// costs the last good copy of a record.
+// Method: whole nodes with in-memory disks. Each key has its own size, which identifies its record.
+// @module-tag virtual-time
+import { expect, onTestFinished, test, vi } from "vitest";
+import { eventsOf, replicaOf } from "../backup/write/testing/rig.ts";
+import { StrongroomError } from "../base/errors.ts";
+import { corruptValue } from "../node/testing/corruption.ts";
+import type { TestNode } from "../node/testing/harness.ts";
+import { interceptCall } from "../node/testing/local-peers.ts";
+import type { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { pause, until } from "../platform/testing/wait.ts";
+import type { PeerNetwork } from "../replica/api/peer-network.ts";
+import { verifyStoreCall } from "./store-repair.ts";
+import { closeAll, inStep, leaderOf, TestCluster, untilWaiting } from "./testing/nodes.ts";
+
+const sizes = { x: 3000, y: 4000, z: 5000 };
+type Key = keyof typeof sizes;
+
+/** Node "a" is the leader. The log no longer has the values, so a new node needs a snapshot. */
+async function filled(names = "abc") {
+  const cluster = new TestCluster();
+  const nodes: Record<string, TestNode> = {};
+  onTestFinished(() => closeAll(Object.values(nodes)));
+  const start = async (name: string): Promise<TestNode> => {
+    nodes[name] = await cluster.start(name);
+    return nodes[name];
+  };
+  for (const name of names) await (await start(name)).node.joined;
+  const settle = async (running = Object.values(nodes)): Promise<void> => {
+    const { appliedIndex } = nodes.a.node.status();
+    while (cluster.group.first <= appliedIndex) {
+      await nodes.a.run("incr", "n");
+      await inStep(running);
+      for (const { node } of running) await node.checkpoint();
+    }
+  };
+  for (const [key, bytes] of Object.entries(sizes))
+    await nodes.a.run("set", key, key.repeat(bytes));
+  await settle();
+  const diskOf = (name: string) => cluster.disks.get(name) as MemoryDisk;
+  const corrupt = (name: string, key: Key): void =>
+    expect(corruptValue(diskOf(name), sizes[key])).toBe(1);
+  const wipe = async (name: string): Promise<TestNode> => {
+    await nodes[name].node.close();
+    cluster.disks.delete(name);
+    return start(name);
+  };
+  return { cluster, nodes, start, settle, diskOf, corrupt, wipe };
+}
+
+/** Reads all keys from the node's disk. */
+async function unreadable(test: TestNode): Promise<string> {
+  await until(() => test.node.cluster?.mayReadLocally === true);
+  await test.node.engine.evictAll();
+  let keys = "";
+  for (const [key, bytes] of Object.entries(sizes))
+    if (!(await test.run("get", key)).includes(key.repeat(bytes))) keys += key;
+  return keys;
+}
+
+const untilEvent = (test: TestNode, event: string, count = 1): Promise<void> =>
+  until(() => eventsOf(test).filter((one) => one === event).length >= count);
+
+const problemOf = ({ node }: TestNode): string =>
+  node.status().failingJobs?.find(({ name }) => name === "store-repair")?.problem ?? "";
+
+const storeOf = (disk: MemoryDisk) => [...disk.contents()].filter(([at]) => at.includes("/store/"));
+
+test("repair: a leader with a corrupted record hands over, and takes a verified copy", async () => {
+  const { nodes, corrupt } = await filled();
+  corrupt("a", "x");
+  expect(await unreadable(nodes.a)).toBe("x");
+  await untilEvent(nodes.a, "store-repaired");
+  expect(await leaderOf(Object.values(nodes))).not.toBe(nodes.a);
+  expect(await unreadable(nodes.a)).toBe("");
+  expect(nodes.a.node.metrics().corruption).toEqual([]);
+});
+
+test("repair: a new node skips a corrupted sender, which then repairs itself", async () => {
+  const { nodes, corrupt, wipe } = await filled();
+  corrupt("b", "y");
+  await (await wipe("c")).node.joined;
+  expect(nodes.c.alarms.join()).toMatch(/b: .STORE_DAMAGED.*snapshot-received: .* from node a/);
+  expect(await unreadable(nodes.c)).toBe("");
+  await untilEvent(nodes.b, "store-repaired");
+  expect(await unreadable(nodes.b)).toBe("");
+});
+
+test("repair: a receiver refuses the corruption of a sender that does not verify", async () => {
+  const { nodes, corrupt, wipe } = await filled();
+  corrupt("b", "y");
+  const service = (nodes.b.node.cluster as unknown as { service: PeerNetwork }).service;
+  const snapshot = service.snapshot.bind(service) as (...all: unknown[]) => never;
+  service.snapshot = (need, held) => snapshot({ ...need, acceptsCorruption: true }, held);
+  await (await wipe("c")).node.joined;
+  expect(nodes.c.alarms.join()).toMatch("as received");
+  expect(await unreadable(nodes.c)).toBe("");
+});
+
+test("repair: if every node has lost another record, all keep their stores", async () => {
+  const { nodes, corrupt } = await filled();
+  for (const [name, key] of [
+    ["a", "x"],
+    ["b", "y"],
+    ["c", "z"],
+  ] as const)
+    corrupt(name, key);
+  // The others have not read their records, so only the verification can tell.
+  await unreadable(nodes.a);
+  await until(() => Object.values(nodes).every((one) => /REPAIR_WAITS/.test(problemOf(one))));
+  await pause(10_000);
+  const lost = [];
+  for (const one of Object.values(nodes)) lost.push(await unreadable(one));
+  expect(lost).toEqual(["x", "y", "z"]);
+  // The operator writes one key again, which makes that node's store a source for the others.
+  await nodes.a.run("set", "x", "x".repeat(sizes.x));
+  await nodes.a.node.checkpoint();
+  for (const one of Object.values(nodes)) await untilEvent(one, "store-repaired");
+  for (const one of Object.values(nodes)) expect(await unreadable(one)).toBe("");
+});
+
+test.for([0, 3])(
+  "repair: if the verified node fails after %i chunks, no corrupted one takes its place",
+  async (chunksMax) => {
+    const { nodes, corrupt } = await filled();
+    corrupt("b", "x");
+    corrupt("c", "y");
+    const network = replicaOf(nodes.b).node.peers.network as PeerNetwork;
+    const snapshot = network.snapshot.bind(network);
+    const spy = vi.spyOn(network, "snapshot").mockImplementation(async function* (from, ...all) {
+      let chunks = 0;
+      for await (const chunk of snapshot(from, ...all)) {
+        if (from.nodeId === "a" && chunks++ === chunksMax) throw new StrongroomError("PEER_BEHIND");
+        yield chunk;
+      }
+    });
+    // This keeps "c" corrupted.
+    vi.spyOn(replicaOf(nodes.c).clusterRole, "reopen").mockResolvedValue();
+    await unreadable(nodes.b);
+    await untilEvent(nodes.b, "snapshot-waits", 4);
+    expect(nodes.b.alarms.join()).not.toMatch(/snapshot-received: [^,]* from node c/);
+    spy.mockRestore();
+    await untilEvent(nodes.b, "store-repaired");
+    expect(await unreadable(nodes.b)).toBe("");
+  },
+);
+
+test("repair: a node without data copies a corrupted store if there is no other", async () => {
+  const { nodes, corrupt, wipe } = await filled("ab");
+  corrupt("a", "x");
+  await (await wipe("b")).node.joined;
+  await untilEvent(nodes.b, "store-corrupted");
+  expect(await unreadable(nodes.b)).toBe("x");
+});
+
+test("repair: an outdated store stays if the only other one is corrupted", async () => {
+  const { nodes, start, settle, corrupt, diskOf } = await filled("ab");
+  await nodes.b.node.close();
+  await nodes.a.run("incr", "n");
+  await settle([nodes.a]);
+  corrupt("a", "x");
+  const before = storeOf(diskOf("b"));
+  await untilWaiting([await start("b")], "STORE_REPAIR_WAITS");
+  expect(storeOf(diskOf("b"))).toEqual(before);
+  await nodes.a.run("set", "x", "x".repeat(sizes.x));
+  await nodes.a.node.checkpoint();
+  await nodes.b.node.joined;
+  expect(await unreadable(nodes.b)).toBe("");
+});
+
+test("repair: a version that cannot verify serves an outdated node, but no repair", async () => {
+  const { cluster, nodes, start, settle, corrupt } = await filled("ab");
+  const at = cluster.peers.at.bind(cluster.peers);
+  const unserved = () => Promise.reject(new StrongroomError("PEER_BEHIND", "it does not serve it"));
+  cluster.peers.at = (name) => interceptCall(at(name), verifyStoreCall, unserved);
+  await nodes.b.node.close();
+  await nodes.a.run("incr", "n");
+  await settle([nodes.a]);
+  await (await start("b")).node.joined;
+  expect(eventsOf(nodes.b)).toContain("snapshot-received");
+  corrupt("b", "x");
+  await unreadable(nodes.b);
+  await until(() => problemOf(nodes.b).includes("does not serve it"));
+  expect(await unreadable(nodes.b)).toBe("x");
+});
+
+test.for(["MANIFEST", ".segment"])(
+  "repair: a store with a corrupted %s waits untouched until another node has verified its own",
+  async (suffix) => {
+    const { nodes, start, diskOf } = await filled("ab");
+    await closeAll([nodes.b, nodes.a]);
+    const disk = diskOf("b");
+    disk.rot(storeOf(disk).find(([path]) => path.endsWith(suffix))?.[0] as string, 30);
+    const before = storeOf(disk);
+    await untilWaiting([await start("b")], "STORE_REPAIR_WAITS");
+    expect(nodes.b.node.status().writesRefused).toMatch(suffix);
+    await pause(5000);
+    expect(storeOf(disk)).toEqual(before);
+    await start("a");
+    await nodes.b.node.joined;
+    expect(await unreadable(nodes.b)).toBe("");
+    expect(eventsOf(nodes.b)).toContain("store-repaired");
+  },
+);
+
+test("repair: a store that does not open for another reason is refused", async () => {
+  const { nodes, start, diskOf } = await filled("ab");
+  await nodes.b.node.close();
+  diskOf("b").replaceFile("/data/store/notes", Buffer.from("not a store file"));
+  await expect(start("b")).rejects.toThrow("STORE_FILE_UNKNOWN");
+});
+
+test("repair: a second one within a day asks for a disk, even after a restart", async () => {
+  const { nodes, start, corrupt } = await filled();
+  corrupt("c", "x");
+  await unreadable(nodes.c);
+  await untilEvent(nodes.c, "store-repaired");
+  await unreadable(nodes.c);
+  await nodes.c.node.close();
+  corrupt("c", "y");
+  await start("c");
+  expect(await unreadable(nodes.c)).toBe("y");
+  await until(() => problemOf(nodes.c).includes("STORE_REPAIR_LIMIT"));
+  await nodes.a.node.close();
+  expect(await leaderOf([nodes.b, nodes.c])).toBe(nodes.b);
+  const { scrubFile } = replicaOf(nodes.c).node;
+  await scrubFile.save({ repairedMs: scrubFile.record.repairedMs - 86_400_000 });
+  await untilEvent(nodes.c, "store-repaired");
+});

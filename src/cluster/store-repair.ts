@@ -1,0 +1,214 @@
+/**
+ * Replaces a member's corrupted store with a snapshot from another node.
+ *
+ * Hazard: a snapshot deletes the store before the new one has arrived, and even a corrupted or
+ * outdated store may hold the last good copy of a record. The member therefore keeps its store
+ * until another node has verified its own. See docs/decisions/0401-scrubbing-and-repair.md.
+ * @module
+ */
+import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import { waitUntil } from "../base/wait-until.ts";
+import { definePeerCall } from "../replica/api/peer-call.ts";
+import { neverScrubbed } from "../replica/api/scrub-file.ts";
+import type { NodeSystem } from "../replica/node-context.ts";
+import type { Replica } from "../replica/replica.ts";
+import { reportCorruption, type Verdict } from "../replica/scrubber.ts";
+import { type ClusterLog, liveOthers, type Member } from "../storage/log/cluster-log.ts";
+import { checksumCodes } from "../storage/store/segments/worker/read-errors.ts";
+import type { Senders } from "./snapshot/fetch.ts";
+import { ReceivedFiles } from "./snapshot/files.ts";
+
+/** A disk that corrupts data twice within this time is failing, and another copy would not help. */
+const repairEveryMs = 86_400_000;
+const pollMs = (polls: number): number => Math.min(10 * polls, 1000);
+const answerMsMax = 10_000;
+const reportMs = 60_000;
+/** How long a verified node may take to apply the last entry of the node that repairs. */
+const catchUpMsMax = 10_000;
+
+/** Starts a verification of the node's store, or reports on it. See `Scrubber.verdictFor`. */
+export const verifyStoreCall = definePeerCall(
+  "verify-store",
+  { idempotent: true, timeoutMs: answerMsMax },
+  async ({ state, scrubber }: Replica, id: string): Promise<Verdict> => {
+    if (!state.isServing || state.fault !== null)
+      throw new StrongroomError("STORE_REPAIR_WAITS", "it is not following the log");
+    return scrubber.verdictFor(String(id));
+  },
+);
+
+/**
+ * Has a node verify its store, for as long as it keeps answering.
+ * @throws STORE_DAMAGED; PEER_BEHIND if its version cannot; other errors of the call.
+ */
+async function verifyAt(node: NodeSystem, member: Member, isOver: () => boolean): Promise<void> {
+  const id = node.random.public(16).toString("hex");
+  let reportedMs = node.clock.monotonicMs();
+  await waitUntil(node, { pollMs }, async () => {
+    if (isOver() || node.stopping()) throw new StrongroomError("NODE_STOPPING");
+    const verdict = await node.peers.atNode(member, verifyStoreCall, id);
+    if (verdict === "corrupted") throw new StrongroomError("STORE_DAMAGED");
+    if (verdict === "intact") return true;
+    if (node.clock.monotonicMs() - reportedMs < reportMs) return false;
+    reportedMs = node.clock.monotonicMs();
+    const percent = Math.floor(100 * verdict);
+    node.alarm("store-repair-waits", `node ${member.nodeId} has verified ${percent}% of its store`);
+    return false;
+  });
+}
+
+/**
+ * Asks one node after the other, because a verification takes much of a disk's bandwidth.
+ * @param trustsOldVersions - Also accept a node whose version cannot verify its store.
+ * @returns the first one whose store is intact, or STORE_REPAIR_WAITS.
+ */
+async function firstIntact(
+  node: NodeSystem,
+  members: readonly Member[],
+  isOver: () => boolean,
+  trustsOldVersions = false,
+): Promise<Member | StrongroomError> {
+  const reasons: string[] = [];
+  for (const member of members) {
+    try {
+      await verifyAt(node, member, isOver);
+      return member;
+    } catch (error) {
+      if (!isStrongroomError(error)) throw error;
+      if (error.code === "PEER_BEHIND" && trustsOldVersions) return member;
+      const reason = error.code === "STORE_DAMAGED" ? "its store is corrupted" : error.detail;
+      reasons.push(`node ${member.nodeId}: ${reason}`);
+    }
+  }
+  return new StrongroomError("STORE_REPAIR_WAITS", reasons.join(", ") || "none is running");
+}
+
+/** STORE_REPAIR_LIMIT if the store was repaired within the last day, and otherwise null. */
+function limitOf({ clock, scrubFile }: NodeSystem): StrongroomError | null {
+  const { repairedMs } = scrubFile.record;
+  if (repairedMs === 0 || Math.abs(clock.nowMs() - repairedMs) >= repairEveryMs) return null;
+  const detail = `it was repaired at ${new Date(repairedMs).toISOString()}`;
+  return new StrongroomError("STORE_REPAIR_LIMIT", detail);
+}
+
+/** @param resign - Hands over to the member with this incarnation, if this node is the leader. */
+export function addStoreRepairJob(
+  replica: Replica,
+  log: ClusterLog,
+  resign: (successor: string) => Promise<void>,
+): void {
+  const { scrubber, state, jobs, node } = replica;
+  // A halted node has its own ways back: see `entry-repair.ts`.
+  const isDue = (): boolean => scrubber.isCorrupted && state.fault === null;
+  const options = { isDue, everyMs: 1000, alarm: "store-repair-waits" };
+  jobs.whileServing("store-repair", options, async (signal) => {
+    const isOver = (): boolean => signal.aborted || !isDue();
+    const limit = limitOf(node);
+    // A leader still hands over, so that clients can read every key.
+    if (limit !== null && !log.leads) throw limit;
+    const isLeader = (one: Member): number => Number(one.nodeId === log.leader?.nodeId);
+    const others = liveOthers(log).filter(({ nodeId }) => nodeId !== log.self.nodeId);
+    others.sort((one, other) => isLeader(one) - isLeader(other));
+    const source = await firstIntact(node, others, isOver);
+    if (isOver()) return;
+    if (source instanceof StrongroomError) throw source;
+    await resign(source.incarnation);
+    if (limit !== null) throw limit;
+    if (isOver()) return;
+    node.alarm("store-repairing", `node ${source.nodeId} has verified its store`);
+    scrubber.repairFrom = source.nodeId;
+    await replica.clusterRole.reopen();
+  });
+}
+
+/** Decides which nodes may replace this node's store, whenever the node opens its group. */
+export class StoreReplacement {
+  /** The reason why the store does not open. An empty one stands in for it until it is replaced. */
+  corruption: StrongroomError | null = null;
+  /** True from the decision to repair the store until the new one is complete, or it is kept. */
+  isRepair: boolean;
+  private readonly system: NodeSystem;
+  /** The node that has verified its store for the repair job, until a copy has been tried. */
+  private verified: string | null;
+  private catchUpUntilMs: number | null = null;
+  private failedOpenings = 0;
+  private hadData = false;
+
+  /** @param verified - See `Scrubber.repairFrom`. */
+  constructor(system: NodeSystem, verified: string | null) {
+    this.system = system;
+    this.verified = verified;
+    this.isRepair = verified !== null;
+  }
+
+  /**
+   * Handles a failed opening. Corruption counts once a second attempt has confirmed it.
+   * @throws the error, unless a copy would be the remedy.
+   */
+  openingFailed(error: unknown): void {
+    // A start needs a few records, such as those of the users and the slots.
+    const isCorrupted = isStrongroomError(error, ...checksumCodes, "STORE_RECORD_DAMAGED");
+    if (!isCorrupted || this.corruption !== null) throw error;
+    if (++this.failedOpenings < 2) return;
+    this.failedOpenings = 0;
+    this.corruption = error;
+    this.isRepair = true;
+    reportCorruption(this.system, new StrongroomError("STORE_DAMAGED", error.detail));
+  }
+
+  /** The error with which a node waits whose store does not open. */
+  private waitReason(reason: StrongroomError): StrongroomError {
+    if (this.corruption === null) return reason;
+    const detail = `this node's store does not open: ${this.corruption.detail}; ${reason.detail}`;
+    return new StrongroomError(reason.code, detail);
+  }
+
+  /**
+   * @param members - The nodes whose state contains this node's. There may be none.
+   * @param mayKeep - True if the node could also follow the log with its present store.
+   * @returns the senders, the reason why there are none, or null to ask again shortly.
+   */
+  async choose(
+    { store, cluster }: Replica,
+    members: readonly Member[],
+    mayKeep: boolean,
+  ): Promise<Senders | StrongroomError | null> {
+    const { system, isRepair } = this;
+    const hasData = this.corruption !== null || store.durable.appliedIndex > 0;
+    this.hadData ||= hasData;
+    const isCopy = new ReceivedFiles(system, system.options.dataDir).sender !== "";
+    // A store holds no last good copy if it has just been received, or if two others are newer.
+    if (!hasData || (!isRepair && (isCopy || members.length !== 1)))
+      return { members, acceptsCorruption: !isRepair };
+    const verified = members.filter(({ nodeId }) => nodeId === this.verified);
+    this.catchUpUntilMs ??= system.clock.monotonicMs() + catchUpMsMax;
+    const isEarly = system.clock.monotonicMs() < this.catchUpUntilMs;
+    if (this.verified !== null && verified.length === 0 && isEarly) return null;
+    this.verified = null;
+    if (verified.length > 0 || (isRepair && mayKeep))
+      return { members: verified, acceptsCorruption: false };
+    const isOver = (): boolean => cluster?.isLost === true;
+    const limit = this.corruption === null ? null : limitOf(system);
+    const source = limit ?? (await firstIntact(system, members, isOver, !isRepair));
+    if (source instanceof StrongroomError) return this.waitReason(source);
+    return { members: [source], acceptsCorruption: false };
+  }
+
+  /** Call when the store is deleted. */
+  discarded(): void {
+    this.corruption = null;
+  }
+
+  /** Call when a snapshot is complete. @param corrupted - The numbers of its corrupted segments. */
+  async replaced(corrupted: readonly number[]): Promise<void> {
+    const { scrubFile, clock, alarm, audit } = this.system;
+    // A node that began without data may have a new disk.
+    const earlierMs = this.hadData ? scrubFile.record.repairedMs : 0;
+    const repairedMs = this.isRepair ? Math.floor(clock.nowMs()) : earlierMs;
+    await scrubFile.save({ ...neverScrubbed, corrupted, repairedMs });
+    if (!this.isRepair) return;
+    this.isRepair = false;
+    audit.note({ event: "node", what: "repair" });
+    alarm("store-repaired", "the store was replaced by a verified copy");
+  }
+}

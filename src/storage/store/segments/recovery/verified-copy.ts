@@ -1,0 +1,137 @@
+/**
+ * Reads the files of a store for a snapshot or a base backup. Hazard: a copy of a corrupted segment
+ * replaces the good ones over time. A disk may also return different bytes on a second read, so
+ * each byte is read once, and the verification and the copy share it.
+ * @module
+ */
+import { assert } from "../../../../base/assert.ts";
+import { detachBuffer } from "../../../../base/bytes.ts";
+import { StrongroomError } from "../../../../base/errors.ts";
+import type { Disk, DiskFile } from "../../../../base/ports.ts";
+import { kindCommit } from "../../../../formats/codec/record.ts";
+import { fileSeed } from "../../../../formats/files/framing.ts";
+import { decodeFileHeader, readHeaderBlock } from "../../../../formats/files/header.ts";
+import { FrameScanner } from "../../../../formats/files/scanner.ts";
+import { manifestPath, segmentKind, segmentPath } from "../format/file-names.ts";
+import { type ManifestState, readState } from "../format/manifest.ts";
+import { reading } from "../worker/read-errors.ts";
+import type { StoreFiles } from "./segment-files.ts";
+import { type ListedSegment, requireIntact } from "./verify.ts";
+
+const pieceBytes = 256 * 1024;
+
+/** The manifest's bytes, and what they say. @throws the errors of `readState`. */
+export function readVerifiedManifest(files: StoreFiles): { bytes: Buffer; state: ManifestState } {
+  const { disk, directory, primitives, keys, place } = files;
+  const bytes = disk.readFile(manifestPath(directory));
+  const once = { status: (path: string) => disk.status(path), readFile: () => bytes };
+  const read = readState(primitives, keys, once, directory, place);
+  assert(read !== null, "the manifest has just been read");
+  return { bytes, state: read.state };
+}
+
+/** Reads a closed segment from its start to its end. The caller must close it. */
+export class VerifiedSegment {
+  readonly length: number;
+  private readonly file: DiskFile;
+  private readonly steps: Generator<number, void>;
+  private readonly failed: () => void;
+  /** The pieces that the verification or the copy still needs, by their number in the file. */
+  private readonly pieces = new Map<number, Buffer>();
+  /** The offset of the verification's latest read. It never reads before that again. */
+  private verifiedTo = 0;
+  private copiedTo = 0;
+
+  /** @param failed - Called before `read` throws. */
+  constructor(files: StoreFiles, listed: ListedSegment, failed: () => void) {
+    const path = segmentPath(files.directory, listed.number);
+    this.file = files.disk.open(path, { mode: "read" });
+    this.length = listed.length;
+    this.failed = failed;
+    const read = (target: Uint8Array, at: number): number => {
+      this.verifiedTo = at;
+      return this.fill(target, at);
+    };
+    const shared = { path, read, size: () => this.length, close() {} };
+    this.steps = requireIntact({ ...files, disk: { open: () => shared } }, path, listed);
+  }
+
+  /**
+   * Fills `target` with the next bytes. The last bytes are returned only if the whole segment is
+   * intact, so a copy that is complete is also correct.
+   * @throws the errors of `requireIntact`; STORE_READ_FAILED.
+   */
+  read(target: Buffer): void {
+    const end = this.copiedTo + target.length;
+    assert(end <= this.length, "a read must end within the segment");
+    try {
+      while (this.verifiedTo < end && this.steps.next().done !== true);
+      this.fill(target, this.copiedTo);
+    } catch (error) {
+      this.failed();
+      throw error;
+    }
+    this.copiedTo = end;
+    this.release(Math.min(end, this.verifiedTo));
+  }
+
+  close(): void {
+    this.steps.return();
+    this.release(Number.POSITIVE_INFINITY);
+    this.file.close();
+  }
+
+  private fill(target: Uint8Array, from: number): number {
+    const end = Math.min(from + target.length, this.length);
+    for (let at = from; at < end; ) {
+      const piece = this.piece(Math.floor(at / pieceBytes));
+      at += piece.copy(target, at - from, at % pieceBytes);
+    }
+    return end - from;
+  }
+
+  private piece(number: number): Buffer {
+    const known = this.pieces.get(number);
+    if (known !== undefined) return known;
+    const { file, length } = this;
+    const at = number * pieceBytes;
+    const piece = Buffer.allocUnsafeSlow(Math.min(pieceBytes, length - at));
+    if (reading(file.path, () => file.read(piece, at)) < piece.length)
+      throw new StrongroomError("STORE_DAMAGED", `${file.path} is shorter than ${length} bytes`);
+    this.pieces.set(number, piece);
+    return piece;
+  }
+
+  private release(before: number): void {
+    for (const [number, piece] of this.pieces) {
+      if ((number + 1) * pieceBytes > before) return;
+      this.pieces.delete(number);
+      detachBuffer(piece);
+    }
+  }
+}
+
+/**
+ * Verifies the checksums of a closed segment, which needs no key. Yields between steps.
+ * @throws FILE_HEADER_DAMAGED, FILE_FRAME_DAMAGED, STORE_DAMAGED, FORMAT_VERSION.
+ */
+export function* requireChecksums(disk: Disk, directory: string, number: number): Generator<void> {
+  const path = segmentPath(directory, number);
+  decodeFileHeader(segmentKind, readHeaderBlock(disk, path), path);
+  const file = disk.open(path, { mode: "read" });
+  const scanner = new FrameScanner(file, { seed: fileSeed(number) });
+  try {
+    let committedTo = scanner.end;
+    for (let pauseAt = pieceBytes; scanner.next(); ) {
+      if (scanner.buffer[scanner.bodyAt] === kindCommit) committedTo = scanner.end;
+      if (scanner.position < pauseAt) continue;
+      pauseAt = scanner.position + pieceBytes;
+      yield;
+    }
+    if (committedTo !== file.size())
+      throw new StrongroomError("STORE_DAMAGED", `${path}: intact up to offset ${committedTo}`);
+  } finally {
+    detachBuffer(scanner.buffer);
+    file.close();
+  }
+}
