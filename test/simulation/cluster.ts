@@ -6,6 +6,7 @@
 import type { Encryption } from "../../src/control/guards.ts";
 import { Destination } from "./backup/destination.ts";
 import { Clocks } from "./clocks.ts";
+import { Decay } from "./decay.ts";
 import { EtcdService } from "./etcd/service.ts";
 import { Lineage } from "./lineage.ts";
 import { Machine, type NodeProcess } from "./machine.ts";
@@ -89,7 +90,8 @@ export class Group {
   hasCopyOf(machine: Machine): boolean {
     const isCopy = ({ serves, stored }: Machine): boolean =>
       serves && stored.index > 0 && this.lineage.contains(stored, machine.stored);
-    return this.machines.some((other) => other !== machine && isCopy(other));
+    const others = this.machines.filter((other) => other !== machine && isCopy(other));
+    return others.some((other) => !this.cluster.decay.isCorrupted(other));
   }
 }
 
@@ -106,6 +108,7 @@ export class Cluster {
   /** Null in a run without a backup. */
   readonly destination: Destination | null;
   readonly poison: Poison = new Poison(this);
+  readonly decay: Decay = new Decay(this);
   /** How often each fault, command and alarm has occurred. */
   readonly counts = new Map<string, number>();
   /** When any etcd last lost data. */

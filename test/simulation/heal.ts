@@ -129,6 +129,7 @@ async function recoverGroup(group: Group, at: Machine): Promise<void> {
 /** Takes the steps that the alarms of the nodes ask for. */
 async function operate(group: Group): Promise<void> {
   const { machines, mayFork, mayNeedRecovery, failures, leaders, cluster } = group;
+  cluster.decay.operate(group);
   for (const machine of machines) {
     // A recovery that the operator had given up on may still have moved the group.
     if (machine.home !== group.home) await restartIn(machine, group.home);
@@ -151,6 +152,17 @@ async function operate(group: Group): Promise<void> {
     if (machine.serves || !(isApart || isReplaced || failures.has(machine))) continue;
     machine.wipe();
   }
+}
+
+/** Every flipped bit leaves the stores, although no client may ever read it. */
+export async function requireRepair(group: Group, clients: Clients): Promise<void> {
+  const { decay } = group.cluster;
+  await need(group, "repair of the corrupted stores", async () => {
+    await operate(group);
+    return decay.isHealed(group);
+  });
+  await requireHealth(group, clients);
+  decay.cure();
 }
 
 /** All nodes serve, a write succeeds, and all nodes apply it. */

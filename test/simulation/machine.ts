@@ -183,6 +183,11 @@ export class Machine {
       process.service = local.snapshots as PeerService;
       return listen(local);
     };
+    const snapshot = network.snapshot.bind(network);
+    network.snapshot = (from, need, held) => {
+      cluster.decay.asks(this, need.acceptsCorruption === true);
+      return snapshot(from, need, held);
+    };
     const count = this.groupCount ?? cluster.groups.length;
     const isSeparate = this.home !== etcd && !this.forgetsDirectory;
     const directory = isSeparate ? etcd.serversOf(process) : undefined;
@@ -229,6 +234,7 @@ export class Machine {
     cluster.count(`alarm ${event}`);
     cluster.onAlarm(this);
     if (cluster.poison.explains(this, event, detail)) return;
+    if (cluster.decay.explains(this, event, detail)) return;
     if (event === "halted") cluster.world.after(0, () => this.failed(process, "halt", detail));
     if (detail.startsWith("a bug"))
       cluster.world.fail(new Finding("crash", `${this.name}: ${detail}`));
@@ -254,7 +260,7 @@ export class Machine {
     const isOutdated = this.levelMax === 1 && /FEATURE_/.test(detail);
     const isExplained = isOutdated
       ? mayMissUpgrade(process)
-      : /LOG_UNREACHABLE|_FULL|ENOSPC/.test(detail);
+      : /LOG_UNREACHABLE|_FULL|ENOSPC/.test(detail) || cluster.decay.explainsRefusal(this, detail);
     if (!isExplained && !mayFork) throw new Finding(kind, `${this.name}: ${detail}`);
     if (isOutdated) this.levelMax = 2;
     this.group.failures.set(this, detail);
@@ -327,7 +333,8 @@ export class Machine {
     this.checked = durable;
     const point = pointOf(durable.appliedIndex, durable.logDigest);
     if (!lineage.knows(point)) throw new Finding("forged entry", `${this.name}: ${point.index}`);
-    if (!lineage.contains(point, this.stored)) {
+    const isTornOff = cluster.decay.wasAffected(this) && lineage.contains(this.stored, point);
+    if (!lineage.contains(point, this.stored) && !isTornOff) {
       const detail = `${this.name} has entry ${point.index}, and has lost ${this.stored.index}`;
       throw new Finding("store overwritten", detail);
     }
@@ -340,6 +347,7 @@ export class Machine {
     const replica = this.process?.replica ?? null;
     if (replica === null || !this.serves || replica.machine.midEntry || this.disk.crashed) return;
     if (!replica.state.isServing || replica.entryGuard.omittedFrom !== 0) return;
+    if (this.group.cluster.decay.isCorrupted(this)) return;
     const hash = stateHash(replica.databases, (data) => primitives.sha256(data)).toString("hex");
     this.group.lineage.compare(this.applied, hash, this.name);
     for (const { clientAddress, nodeId } of this.node?.cluster?.members ?? [])

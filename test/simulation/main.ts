@@ -6,6 +6,7 @@ import { randomInt } from "node:crypto";
 import { Command, InvalidArgumentError, Option } from "commander";
 import {
   hasBackupIn,
+  hasDecayIn,
   hasHomesIn,
   hasMigrationIn,
   hasPoisonIn,
@@ -24,6 +25,7 @@ interface Options {
   readonly homes?: true;
   readonly scene?: string;
   readonly poison?: true;
+  readonly decay?: true;
   readonly trace?: true | "all";
   readonly keepGoing?: true;
   readonly without?: string;
@@ -41,6 +43,7 @@ const options = new Command("npm run simulate --")
   .option("--count <n>", "number of runs (default: 100, or 1 with --seed)", whole)
   .addOption(new Option("--mode <name>", "run only the seeds of this mode").choices(modes))
   .option("--poison", "run only the seeds with poison entries")
+  .option("--decay", "run only the seeds with flipped bits")
   .option("--backup", "run only the seeds with a backup")
   .option("--migration", "run only the seeds with a migration to encryption")
   .option("--homes", "run only the seeds with several etcds")
@@ -92,6 +95,7 @@ for (; total.runs < count && (total.findings === 0 || options.keepGoing); seed++
   if (modeOf(seed) !== (options.mode ?? modeOf(seed))) continue;
   if (options.backup && !hasBackupIn(seed)) continue;
   if (options.migration && !hasMigrationIn(seed)) continue;
+  if (options.decay && !hasDecayIn(seed)) continue;
   if (options.poison && !hasPoisonIn(seed)) continue;
   const scene = played.at(total.runs % played.length) ?? null;
   if ((options.homes || scene !== null) && !hasHomesIn(seed)) continue;

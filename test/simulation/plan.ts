@@ -25,6 +25,8 @@ export interface Plan {
   readonly hasBackup: boolean;
   readonly hasPoison: boolean;
   readonly hasSearch: boolean;
+  /** True if bits flip in files and in etcd. */
+  readonly hasDecay: boolean;
   /** True if the cluster is founded without encryption, and then migrated. */
   readonly hasMigration: boolean;
   readonly faultsMs: number;
@@ -53,6 +55,10 @@ export const hasMigrationIn = (seed: number): boolean => Math.floor(seed / 10) %
 /** Poison hides other faults, so every third seed has none. */
 export const hasPoisonIn = (seed: number): boolean => seed % 3 !== 0 && !hasHomesIn(seed);
 
+/** Flipped bits need an intact copy, and a log whose entries are authenticated. */
+export const hasDecayIn = (seed: number): boolean =>
+  seed % 3 === 0 && seed % modes.length < 3 && !hasHomesIn(seed) && !hasMigrationIn(seed);
+
 export function drawPlan(world: World, seed: number): Plan {
   const mode = modeOf(seed);
   const validMs = world.pick([1000, 2000, 2000, 2000, 4000]);
@@ -71,12 +77,14 @@ export function drawPlan(world: World, seed: number): Plan {
     hasQueues: seed % (2 * modes.length) >= modes.length && !hasHomes,
     hasPoison: hasPoisonIn(seed),
     hasSearch: hasSearchIn(seed),
+    hasDecay: hasDecayIn(seed),
     faultsMs: Math.round(world.between(8000, hasHomes ? 16_000 : 25_000)),
     quotaBytes: mode === "space" && isLarge ? 2 << 20 : 2 ** 31,
     bulkBytes: isLarge ? 30_000 : world.pick([100, 6000]),
     node: {
       flushIntervalMs: world.pick([300, 2000, 2000, isLarge ? 1000 : 60_000]),
       flushBytes: 1 << 20,
+      ...(hasDecayIn(seed) && { scrubIntervalMs: world.pick([3000, 30_000]) }),
       cacheWarmup: world.pick(["on", "on", "off"] as const),
       segmentBytes: world.pick([64 << 10, 1 << 20]),
       // The default of 33 s allows for the longest failure timeout.

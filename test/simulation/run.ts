@@ -12,7 +12,13 @@ import { Cluster } from "./cluster.ts";
 import { encrypt, migrateDuringFaults, restartWith } from "./encryption.ts";
 import { ExpiryClients } from "./expiry-clients.ts";
 import { disasters, faults, riskyDisasters, spaceFaults } from "./faults.ts";
-import { endFaults, requireHealth, requireLoneSurvivor, requireSlowProgress } from "./heal.ts";
+import {
+  endFaults,
+  requireHealth,
+  requireLoneSurvivor,
+  requireRepair,
+  requireSlowProgress,
+} from "./heal.ts";
 import { homeActions } from "./homes/actions.ts";
 import { runWithHomes } from "./homes/run.ts";
 import type { Machine } from "./machine.ts";
@@ -68,6 +74,7 @@ function drawActions(cluster: Cluster, clients: Clients[]): { general: Named[]; 
     const scenes = [["poison", poison.send] as const, world.pick(Object.entries(poison.races))];
     for (const [name, scene] of scenes) general.push([name, poison.actionOf(scene, clients)]);
   }
+  if (plan.hasDecay) general.push(...some(cluster.decay.faults, 0.7));
   if (plan.hasBackup) general.push(...some(backupActions(cluster), 0.7));
   return { general, special: some(special[plan.mode], 0.6) };
 }
@@ -168,6 +175,7 @@ async function runWithOneEtcd(cluster: Cluster, clients: Clients[]): Promise<voi
   await Promise.race([Promise.all([...running, ...working]), world.sleep(lingerMsMax)]);
   const isIntact = groups.every((group) => !group.mayNeedRecovery);
   if (!isIntact) cluster.poison.cure();
+  if (plan.hasDecay) await inAll(requireRepair);
   if (isIntact && world.chance() < 0.4) {
     // One node alone cannot get past an entry that only the others can finish or drop.
     if (cluster.poison.hasStruck) await inAll(requireHealth);

@@ -288,6 +288,34 @@ export const safeguards: Readonly<Record<string, readonly Edit[]>> = {
   "drop-own": [[guard, "drops = isOpen && isOwn", "drops = isOpen"]],
   /** A node that has applied a dropped entry, or omitted one that stands, gives up its state. */
   "drop-verdict": [[guard, "cutFrom !== omittedFrom", "false"]],
+  /** The sender and the receiver of a snapshot verify its segments. */
+  "verified-snapshot": [
+    ["cluster/snapshot/send.ts", 'kind === "segment" && !acceptsCorruption', "false"],
+    ["cluster/snapshot/receive.ts", 'if (kind !== "segment") return true;', "return true;"],
+  ],
+  /** A base backup verifies the segments that it uploads. */
+  "verified-base": [
+    [
+      "backup/write/links.ts",
+      "return this.replica.store.openLinked(this.directory, segment);",
+      `const path = segmentPath(this.directory, segment.number);
+      const file = this.replica.node.disk.open(path, { mode: "read" });
+      let at = 0;
+      return { read: (target) => { at += file.read(target, at); }, close: () => file.close() };`,
+    ],
+  ],
+  /** The scrubber finds corruption that no client reads. */
+  scrub: [["replica/scrubber.ts", "=> this.isPassDue;", "=> false;"]],
+  /** A member replaces its corrupted store. */
+  "store-repair": [["cluster/store-repair.ts", "scrubber.isCorrupted &&", "false &&"]],
+  /** A member whose store does not open waits for a copy. */
+  "unopened-store": [
+    ["node/open-member.ts", "this.replacement.openingFailed(error)", "throw error"],
+  ],
+  /** A node reads a corrupted entry from the other members of etcd. */
+  "entry-copies": [["replica/apply/apply-loop.ts", "log.copiesOf === undefined", "true"]],
+  /** So does a node that compares its data with the log. */
+  "matching-copies": [[`${recovery}log-match.ts`, "log.copiesOf?.(at, 0) ?? []", "[]"]],
   /** A leader on a slow link waits longer for each retry, and hands over. */
   "slow-leader": [
     [`${etcd}leader/append.ts`, "timeout.failed(error);", ""],

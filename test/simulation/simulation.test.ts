@@ -37,6 +37,12 @@ test("simulation: migrations to encryption find nothing", { tags: "slow" }, asyn
   expect(output).toContain(`${count} runs, 0 findings`);
 });
 
+test("simulation: flipped bits find nothing", { tags: "slow" }, async () => {
+  const count = sized(3, 200);
+  const output = await simulate("--seed", 10, "--count", count, "--decay");
+  expect(output).toContain(`${count} runs, 0 findings`);
+});
+
 const removed = sized(["alarm-member"], Object.keys(safeguards));
 
 test.each(removed)(

@@ -3,6 +3,7 @@
  * https://github.com/etcd-io/etcd/blob/main/api/etcdserverpb/rpc.proto.
  * @module
  */
+import { crc32 } from "node:zlib";
 import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
 import { GrpcError, grpcStatus } from "../../../src/platform/net/grpc.ts";
 import { MessageWriter } from "../../../src/storage/log/etcd/client/protobuf.ts";
@@ -21,6 +22,7 @@ interface Answering {
   readonly store: EtcdStore;
   readonly member: number;
   readonly quotaBytes: number;
+  readonly isDecayed?: boolean;
 }
 
 const nothing: Buffer = Buffer.alloc(0);
@@ -100,6 +102,15 @@ function writeVersion({ key, value, created, modified }: Version, keysOnly = fal
   return keysOnly ? message : message.data(5, value ?? nothing);
 }
 
+/** Flips one bit, always the same, in about every fourth value of a log entry or of its parts. */
+function decayedValue(key: string, value: Buffer): Buffer {
+  const hash = crc32(Buffer.from(key, "latin1"));
+  if (!/\/(e|parts)\//.test(key) || hash % 4 !== 0 || value.length === 0) return value;
+  const changed = Buffer.from(value);
+  changed[(hash >>> 5) % value.length] ^= 1 << ((hash >>> 2) % 8);
+  return changed;
+}
+
 /** A full etcd refuses each transaction that has a put, even in the branch that would not run. */
 function requireSpace({ store, member, quotaBytes }: Answering, { success, failure }: Transaction) {
   const puts = [...success, ...failure].filter(({ kind }) => kind === "put");
@@ -118,7 +129,12 @@ function transact(at: Answering, bytes: Buffer): Buffer {
   for (const { request, versions } of found) {
     const range = new MessageWriter();
     const shown = request.limit === 0 ? versions : versions.slice(0, request.limit);
-    for (const version of shown) range.message(2, writeVersion(version, request.keysOnly));
+    for (const version of shown) {
+      const { key, value } = version;
+      const read =
+        at.isDecayed && value ? { ...version, value: decayedValue(key, value) } : version;
+      range.message(2, writeVersion(read, request.keysOnly));
+    }
     range.integer(3, Number(shown.length < versions.length)).integer(4, versions.length);
     response.message(3, new MessageWriter().message(1, range));
   }

@@ -33,6 +33,8 @@ export class EtcdService {
   /** Share of the transactions that are executed late, or again. */
   lateShare = 0;
   quotaBytes = 2 ** 31;
+  /** The member whose database file has flipped bits, if any. */
+  decayed: number | null = null;
   /** Sees each request. */
   onRequest: (request: Buffer) => void = () => {};
   readonly connections = new Set<Connection>();
@@ -157,7 +159,9 @@ class Connection {
     const execute = (): Buffer | GrpcError => {
       try {
         const { length } = store.history;
-        const response = answer({ store, member, quotaBytes: etcd.quotaBytes }, path, request);
+        const { quotaBytes, decayed } = etcd;
+        const at = { store, member, quotaBytes, isDecayed: decayed === member };
+        const response = answer(at, path, request);
         for (const { key, value, modified } of store.history.slice(length))
           world.detail(
             `${this.actor.name}: ${value ? "put" : "delete"} ${etcd.host}${key} at ${modified}`,
