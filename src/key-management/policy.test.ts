@@ -59,6 +59,20 @@ test("policy: the age of a key counts from the time in its entry", async () => {
   await node.node.close();
 });
 
+test("policy: a clock that is refused does not make a key old", async () => {
+  const { clock, pass } = movableClock();
+  const disk = new MemoryDisk();
+  const options = { rotateAfter: ["storage:2h"] };
+  const first = await openTestNode(disk, options, clock);
+  await first.run("set", "k", "v");
+  await first.node.close();
+  pass(400 * 86_400_000);
+  const node = await openTestNode(disk, options, clock);
+  await pause(5000);
+  expect(active(node).storage).toBe(1);
+  await node.node.close();
+});
+
 test("policy: a start rotates only keys that were active for an hour", async () => {
   const disk = new MemoryDisk();
   let ahead = 0;

@@ -126,7 +126,9 @@ export function addRotationJobs(replica: Replica, policy: RotationPolicy): void 
 function reasonFor(replica: Replica, key: KeyRow, limits: Limits): string | null {
   const { clock, keeper } = replica.node;
   if (keeper.epochOf(key.id) >= epochRotateAt) return "epochs";
-  if (key.activatedMs > 0 && clock.nowMs() - key.activatedMs >= limits.ageMs) return "age";
+  // A doubted clock would also give the new key a time in the future.
+  const hasAge = key.activatedMs > 0 && replica.guard.sound;
+  if (hasAge && clock.nowMs() - key.activatedMs >= limits.ageMs) return "age";
   const { bytes, writes } = sealedUnder(replica, key);
   if (bytes >= limits.bytes) return "bytes";
   return writes >= limits.writes ? "writes" : null;

@@ -103,6 +103,8 @@ export class OldBackups {
     const { backup, node } = this.replica;
     if (backup === null) return true;
     const hasOlder = backup.status().oldestMs < cycle.baseMs;
+    // A clock that is far ahead must not end the retention period.
+    if (hasOlder && !this.replica.guard.sound) return false;
     if (hasOlder && node.clock.nowMs() < expiryMs(this.replica, cycle)) {
       if (node.clock.monotonicMs() < this.examineAtMs) return false;
       await this.examine(backup, []);

@@ -19,6 +19,7 @@ export interface ErasureReplica
       | "hasQueues"
       | "writeRefusal"
     > {
+  readonly guard: Pick<Replica["guard"], "sound">;
   readonly executor: Pick<Replica["executor"], "effectsPending">;
   readonly storageKeys: Pick<Replica["storageKeys"], "mayWrite">;
   readonly maintenance: Pick<Replica["maintenance"], "deleteExpired">;

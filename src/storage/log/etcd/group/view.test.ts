@@ -175,3 +175,12 @@ test("view: a wrong MAC makes no member, and keeps one only briefly and unchange
   time.elapsedMs = 6000;
   expect(addressAfter("evil:1", keysWith("guess"))).toBeUndefined();
 });
+
+test("view: a machine that rejoins under a new node id has only one vote", () => {
+  const { view, renew } = watch();
+  const vote = { wallMs: 1e12 };
+  renew(a, 12_000, 3, { nodeId: "other", peerAddress: "h:3", vote });
+  renew(b, 12_000, 4, { nodeId: "old", vote });
+  renew("d".repeat(32), 12_000, 5, { nodeId: "new", vote });
+  expect(view.ballotFor("own").votes).toHaveLength(2);
+});

@@ -41,7 +41,7 @@ const voteKeptMs = 3_600_000;
  */
 const rotationMs = 3000;
 
-interface SeenVote extends ClockVote, Pick<SeenLiveness, "seenMs" | "validMs"> {
+interface SeenVote extends ClockVote, Pick<SeenLiveness, "seenMs" | "validMs" | "peerAddress"> {
   readonly isUpperBound: boolean;
 }
 
@@ -188,16 +188,20 @@ export class GroupView {
    * @param isRecent - False if the record's age is unknown. It can then only agree with this node.
    */
   private noteVote(incarnation: string, record: LivenessRecord, isRecent: boolean): void {
-    const { nodeId, validMs, vote } = record;
+    const { nodeId, peerAddress, validMs, vote } = record;
     const ownMs = this.clock.nowMs();
     const wallMs = vote?.wallMs ?? record.clockMs;
+    // A machine whose data directory was emptied has a new node id, but still only one clock.
+    for (const [id, other] of this.votes)
+      if (id !== nodeId && peerAddress !== "" && other.peerAddress === peerAddress)
+        this.votes.delete(id);
     if (incarnation === this.self.incarnation) {
       this.echoDelayMs = Math.max(0, ownMs - wallMs);
       return;
     }
     if (!isRecent && (this.votes.has(nodeId) || Math.abs(wallMs - ownMs) > validMs)) return;
     const seen = { seenMs: this.clock.monotonicMs(), validMs, isUpperBound: vote === undefined };
-    this.votes.set(nodeId, { ...vote, wallMs: isRecent ? wallMs : ownMs, ...seen });
+    this.votes.set(nodeId, { ...vote, wallMs: isRecent ? wallMs : ownMs, peerAddress, ...seen });
   }
 
   /** See `ClusterLog.clockBallot`. */
@@ -207,7 +211,7 @@ export class GroupView {
       nowMs - seenMs > silenceFactor * validMs;
     for (const [nodeId, { seenMs }] of this.votes)
       if (nodeId === ownId || nowMs - seenMs > voteKeptMs) this.votes.delete(nodeId);
-    const votes = [...this.votes.values()].map(({ seenMs, validMs, ...vote }) => ({
+    const votes = [...this.votes.values()].map(({ seenMs, validMs, peerAddress: _, ...vote }) => ({
       ...vote,
       wallMs: vote.wallMs + nowMs - seenMs,
       isSilent: isSilent(seenMs, validMs),
