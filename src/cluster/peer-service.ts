@@ -101,6 +101,7 @@ export class PeerService implements PositionSource, SnapshotSource {
   async position(others: readonly Position[]): Promise<PositionReport> {
     const { replica } = this;
     const { node, store } = replica;
+    const storeProblem = this.waiting?.corruption?.message ?? "";
     return {
       position: replica.position,
       contains: others.map((position) => replica.contains(position)),
@@ -110,7 +111,7 @@ export class PeerService implements PositionSource, SnapshotSource {
       hasNeighbours: this.waiting !== null && hasNeighbours(replica),
       follows: this.follows,
       settledIn: this.waiting?.settledIn ?? null,
-      haltReason: replica.state.waitReason === null ? replica.applier.haltReason : "",
+      haltReason: replica.state.waitReason === null ? replica.applier.haltReason : storeProblem,
     };
   }
 

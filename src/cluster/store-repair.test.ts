@@ -12,7 +12,7 @@ import type { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { pause, until } from "../platform/testing/wait.ts";
 import type { PeerNetwork } from "../replica/api/peer-network.ts";
 import { verifyStoreCall } from "./store-repair.ts";
-import { closeAll, inStep, leaderOf, TestCluster, untilWaiting } from "./testing/nodes.ts";
+import { closeAll, inStep, leaderOf, recover, TestCluster, untilWaiting } from "./testing/nodes.ts";
 
 const sizes = { x: 3000, y: 4000, z: 5000 };
 type Key = keyof typeof sizes;
@@ -227,4 +227,75 @@ test("repair: a second one within a day asks for a disk, even after a restart", 
   const { scrubFile } = replicaOf(nodes.c).node;
   await scrubFile.save({ repairedMs: scrubFile.record.repairedMs - 86_400_000 });
   await untilEvent(nodes.c, "store-repaired");
+});
+
+test("repair: an outdated store stays if both others have lost the same record", async () => {
+  const { nodes, start, settle, corrupt, diskOf, wipe } = await filled();
+  await nodes.c.node.close();
+  await nodes.a.run("incr", "n");
+  await settle([nodes.a, nodes.b]);
+  corrupt("a", "x");
+  await (await wipe("b")).node.joined;
+  await untilEvent(nodes.b, "store-corrupted");
+  const before = storeOf(diskOf("c"));
+  await untilWaiting([await start("c")], "STORE_REPAIR_WAITS");
+  expect(storeOf(diskOf("c"))).toEqual(before);
+});
+
+test("repair: two members never replace their stores at the same time", async () => {
+  const { nodes, corrupt } = await filled();
+  corrupt("b", "x");
+  corrupt("c", "y");
+  const events: string[] = [];
+  for (const one of [nodes.b, nodes.c]) {
+    const network = replicaOf(one).node.peers.network as PeerNetwork;
+    const snapshot = network.snapshot.bind(network);
+    vi.spyOn(network, "snapshot").mockImplementation(async function* (...all) {
+      events.push("begin");
+      await pause(10_000);
+      events.push("send");
+      yield* snapshot(...all);
+    });
+  }
+  await Promise.all([unreadable(nodes.b), unreadable(nodes.c)]);
+  for (const one of [nodes.b, nodes.c]) await untilEvent(one, "store-repaired");
+  expect(events).toEqual(["begin", "send", "begin", "send"]);
+});
+
+test("repair: attempts whose copy fails become rarer", async () => {
+  const { nodes, corrupt } = await filled("ab");
+  corrupt("b", "x");
+  const network = replicaOf(nodes.b).node.peers.network as PeerNetwork;
+  const snapshot = network.snapshot.bind(network);
+  vi.spyOn(network, "snapshot").mockImplementation((member, need, held) =>
+    snapshot(member, { ...need, from: (2 ** 40) as typeof need.from }, held),
+  );
+  await unreadable(nodes.b);
+  await pause(40_000);
+  const attempts = eventsOf(nodes.b).filter((one) => one === "store-repairing");
+  expect(attempts.length).toBeGreaterThan(2);
+  expect(attempts.length).toBeLessThan(8);
+});
+
+test("repair: a corrupted leader stays if the intact node refuses writes", async () => {
+  const { nodes, corrupt } = await filled("ab");
+  const full = new StrongroomError("NODE_DISK_FULL");
+  vi.spyOn(replicaOf(nodes.b), "writeRefusal", "get").mockReturnValue(full);
+  corrupt("a", "x");
+  await unreadable(nodes.a);
+  await until(() => problemOf(nodes.a).includes("none is available"));
+  expect(await nodes.a.run("set", "k", "v")).toBe("+OK\r\n");
+});
+
+test("repair: a recovery does not count a node whose store does not open", async () => {
+  const { cluster, nodes, start, diskOf } = await filled("ab");
+  await closeAll([nodes.b, nodes.a]);
+  const disk = diskOf("a");
+  disk.rot(storeOf(disk).find(([path]) => path.endsWith("MANIFEST"))?.[0] as string, 30);
+  await cluster.storage.connect().recovery.close();
+  await start("b");
+  await untilWaiting([await start("a")], "STORE_REPAIR_WAITS");
+  const progress = await recover(nodes.b, { nodes: 2 }, ({ phase }) => phase === "positions");
+  expect(progress.phase).toBe("positions");
+  expect(progress.nodes.find(({ nodeId }) => nodeId === "a")?.state).toBe("halted");
 });

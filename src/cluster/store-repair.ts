@@ -7,12 +7,15 @@
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import { exponentialBackoff } from "../base/retry.ts";
 import { waitUntil } from "../base/wait-until.ts";
+import type { NodeStatus } from "../replica/api/api.ts";
 import { definePeerCall } from "../replica/api/peer-call.ts";
 import { neverScrubbed } from "../replica/api/scrub-file.ts";
 import type { NodeSystem } from "../replica/node-context.ts";
 import type { Replica } from "../replica/replica.ts";
 import { reportCorruption, type Verdict } from "../replica/scrubber.ts";
+import { statusCall } from "../replica/status.ts";
 import { type ClusterLog, liveOthers, type Member } from "../storage/log/cluster-log.ts";
 import { checksumCodes } from "../storage/store/segments/worker/read-errors.ts";
 import type { Senders } from "./snapshot/fetch.ts";
@@ -21,6 +24,8 @@ import { ReceivedFiles } from "./snapshot/files.ts";
 /** A disk that corrupts data twice within this time is failing, and another copy would not help. */
 const repairEveryMs = 86_400_000;
 const pollMs = (polls: number): number => Math.min(10 * polls, 1000);
+/** The pause after the beginning of a repair whose copy fails. */
+const attemptBackoff = exponentialBackoff(1000, 3_600_000);
 const answerMsMax = 10_000;
 const reportMs = 60_000;
 /** How long a verified node may take to apply the last entry of the node that repairs. */
@@ -80,7 +85,7 @@ async function firstIntact(
       reasons.push(`node ${member.nodeId}: ${reason}`);
     }
   }
-  return new StrongroomError("STORE_REPAIR_WAITS", reasons.join(", ") || "none is running");
+  return new StrongroomError("STORE_REPAIR_WAITS", reasons.join(", ") || "none is available");
 }
 
 /** STORE_REPAIR_LIMIT if the store was repaired within the last day, and otherwise null. */
@@ -91,6 +96,44 @@ function limitOf({ clock, scrubFile }: NodeSystem): StrongroomError | null {
   return new StrongroomError("STORE_REPAIR_LIMIT", detail);
 }
 
+/** A live member and its status, which is null if it does not respond. */
+interface Peer {
+  readonly member: Member;
+  readonly status: NodeStatus | null;
+}
+
+/** The other live members. The leader comes last, because it is the busiest. */
+function peersOf({ peers }: NodeSystem, log: ClusterLog): Promise<Peer[]> {
+  const isLeader = (one: Member): number => Number(one.nodeId === log.leader?.nodeId);
+  const others = liveOthers(log).filter(({ nodeId }) => nodeId !== log.self.nodeId);
+  others.sort((one, other) => isLeader(one) - isLeader(other));
+  const ask = async (member: Member): Promise<Peer> => {
+    const status = await peers.atNode(member, statusCall).catch((error) => {
+      if (!isStrongroomError(error)) throw error;
+      return null;
+    });
+    return { member, status };
+  };
+  return Promise.all(others.map(ask));
+}
+
+/**
+ * Hazard: two members that replace their stores at once leave only one copy of the data. A node
+ * that may be receiving a copy therefore goes first, and so does a corrupted one with a lower id.
+ * @throws STORE_REPAIR_LIMIT, STORE_REPAIR_WAITS.
+ */
+async function requireTurn(node: NodeSystem, log: ClusterLog): Promise<void> {
+  const limit = limitOf(node);
+  if (limit !== null) throw limit;
+  for (const { member, status } of await peersOf(node, log)) {
+    const isCorrupted = (status?.scrub?.corruptedSegments ?? 0) > 0;
+    const hasJoined = status?.state === "serving" && !status.cluster?.cutOff;
+    if (hasJoined && !(isCorrupted && member.nodeId < log.self.nodeId)) continue;
+    const reason = isCorrupted ? "is corrupted too, and goes first" : "is not following the log";
+    throw new StrongroomError("STORE_REPAIR_WAITS", `node ${member.nodeId} ${reason}`);
+  }
+}
+
 /** @param resign - Hands over to the member with this incarnation, if this node is the leader. */
 export function addStoreRepairJob(
   replica: Replica,
@@ -98,25 +141,27 @@ export function addStoreRepairJob(
   resign: (successor: string) => Promise<void>,
 ): void {
   const { scrubber, state, jobs, node } = replica;
+  const { attempts } = node.scrubFile;
   // A halted node has its own ways back: see `entry-repair.ts`.
-  const isDue = (): boolean => scrubber.isCorrupted && state.fault === null;
+  const isNeeded = (): boolean => scrubber.isCorrupted && state.fault === null;
+  const isDue = (): boolean => isNeeded() && node.clock.monotonicMs() >= attempts.nextMs;
   const options = { isDue, everyMs: 1000, alarm: "store-repair-waits" };
   jobs.whileServing("store-repair", options, async (signal) => {
-    const isOver = (): boolean => signal.aborted || !isDue();
-    const limit = limitOf(node);
-    // A leader still hands over, so that clients can read every key.
-    if (limit !== null && !log.leads) throw limit;
-    const isLeader = (one: Member): number => Number(one.nodeId === log.leader?.nodeId);
-    const others = liveOthers(log).filter(({ nodeId }) => nodeId !== log.self.nodeId);
-    others.sort((one, other) => isLeader(one) - isLeader(other));
-    const source = await firstIntact(node, others, isOver);
+    const isOver = (): boolean => signal.aborted || !isNeeded();
+    // A leader hands over even if it is not its turn, so that clients can read every key.
+    if (!log.leads) await requireTurn(node, log);
+    const canLead = ({ status }: Peer): boolean => status !== null && !status.writesRefused;
+    const fit = (await peersOf(node, log)).filter((peer) => !log.leads || canLead(peer));
+    const members = fit.map(({ member }) => member);
+    const source = await firstIntact(node, members, isOver);
     if (isOver()) return;
     if (source instanceof StrongroomError) throw source;
     await resign(source.incarnation);
-    if (limit !== null) throw limit;
+    await requireTurn(node, log);
     if (isOver()) return;
     node.alarm("store-repairing", `node ${source.nodeId} has verified its store`);
     scrubber.repairFrom = source.nodeId;
+    attempts.nextMs = node.clock.monotonicMs() + attemptBackoff(++attempts.count);
     await replica.clusterRole.reopen();
   });
 }
@@ -177,8 +222,8 @@ export class StoreReplacement {
     const hasData = this.corruption !== null || store.durable.appliedIndex > 0;
     this.hadData ||= hasData;
     const isCopy = new ReceivedFiles(system, system.options.dataDir).sender !== "";
-    // A store holds no last good copy if it has just been received, or if two others are newer.
-    if (!hasData || (!isRepair && (isCopy || members.length !== 1)))
+    // A store that has just been received holds no last good copy.
+    if (!hasData || (!isRepair && (isCopy || members.length === 0)))
       return { members, acceptsCorruption: !isRepair };
     const verified = members.filter(({ nodeId }) => nodeId === this.verified);
     this.catchUpUntilMs ??= system.clock.monotonicMs() + catchUpMsMax;
@@ -208,6 +253,7 @@ export class StoreReplacement {
     await scrubFile.save({ ...neverScrubbed, corrupted, repairedMs });
     if (!this.isRepair) return;
     this.isRepair = false;
+    scrubFile.attempts.count = scrubFile.attempts.nextMs = 0;
     audit.note({ event: "node", what: "repair" });
     alarm("store-repaired", "the store was replaced by a verified copy");
   }

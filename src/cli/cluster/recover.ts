@@ -29,7 +29,7 @@ const states = {
   ready: "has reported its position",
   empty: "has no data of its own, and does not count",
   busy: "has not reported its final position yet",
-  halted: "has halted: restart it",
+  halted: "has halted: restart it, or stop it if its store is corrupted",
   unreachable: "is not responding: check its peer port, or stop it",
 } as const;
 

@@ -143,7 +143,7 @@ export class Waiting {
       if (isUnflushed && this.logMatch !== "continues") return "reopen";
       const lineage = lineageOf(seen, replica.node);
       // The position of a store that does not open is unknown.
-      const { corruption } = this.replacement;
+      const { corruption } = this;
       if (lineage !== "same" && corruption !== null)
         return new StrongroomError("STORE_REPAIR_UNSAFE", corruption.detail);
       const isApart = this.logMatch === "ahead" || this.logMatch === "fork";
@@ -173,6 +173,11 @@ export class Waiting {
     }
   }
 
+  /** See `StoreReplacement.corruption`. */
+  get corruption(): StrongroomError | null {
+    return this.replacement.corruption;
+  }
+
   private get held(): string {
     return `this node has ${describePosition(this.replica.position)}`;
   }
@@ -189,6 +194,11 @@ export class Waiting {
   /** Applies the entries of a log that no node can extend. */
   private async settle({ closure }: LogCondition, last: LogIndex): Promise<StrongroomError> {
     const { applier, machine } = this.replica;
+    // A recovery must not count the empty stand-in as this node's data, which may be the newest.
+    if (this.corruption !== null) {
+      const detail = `the log is lost, and the store does not open: ${this.corruption.detail}`;
+      return new StrongroomError("STORE_REPAIR_WAITS", detail);
+    }
     if (this.logMatch === "continues" && machine.appliedIndex < last && this.stuck === null) {
       this.replica.role.follow(this.lost());
       await applier.follow(last).catch((error: Error) => {
