@@ -117,7 +117,8 @@ test("index budget: scripts that have filled the index can still empty it", asyn
   const { run, node } = opened;
   await fill(opened, "a", 1560);
   while (!(await run("eval", addsKeys, "0")).startsWith("-OOM")) await node.engine.checkpoint();
-  expect(await run("eval", "for i=1,400 do redis.call('del','a'..i) end", "0")).toBe("$-1\r\n");
+  const loaded = await run("script", "load", "for i=1,400 do redis.call('del','a'..i) end");
+  expect(await run("evalsha", loaded.split("\r\n")[1], "0")).toBe("$-1\r\n");
   await until(async () => (await run("set", "new", "1")) === ok);
 });
 

@@ -402,6 +402,12 @@ export const peerErrors = {
     kept: "the slots remain with their current group, which has served them throughout",
     todo: "delete the element (`CLUSTER GETKEYSINSLOT` lists keys), or leave its slot out",
   },
+  SLOTS_TARGET_FULL: {
+    retryable: false,
+    what: "the target group's key index has no room for the keys of these slots",
+    kept: "nothing was copied, and the slots remain with their current group",
+    todo: "migrate fewer slots, or give the target's nodes more memory",
+  },
   SLOTS_GROUPS_DIFFER: {
     retryable: false,
     what: "the target group is configured differently, so clients could see different behavior",

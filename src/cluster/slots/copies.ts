@@ -5,14 +5,14 @@
  * @module
  */
 
-import type { Engine } from "../../replica/api/engine-api.ts";
+import { physicalBytes } from "../../formats/codec/record.ts";
+import { type ScanSource, scanPage } from "../../replica/records/complete-scan.ts";
+import type { Replica } from "../../replica/replica.ts";
 import { Args } from "../../state/commands/args.ts";
-import type { CommandContext } from "../../state/commands/command.ts";
 import { look } from "../../state/commands/look.ts";
 import type { MovedKey } from "../../state/commands/server/moved-keys.ts";
 import { slotOf } from "../../state/commands/slot.ts";
 import type { Database } from "../../state/keyspace/api.ts";
-import type { Databases } from "../../state/keyspace/databases.ts";
 import { internalKeyspace } from "../../state/keyspace/internal-database.ts";
 import type { ChangeObserver } from "../../state/keyspace/resident/ports.ts";
 import type { SlotTable } from "../../state/keyspace/slots/state.ts";
@@ -20,22 +20,19 @@ import { discardReply } from "../../state/machine/discard.ts";
 import { CopyQueue } from "./copy-queue.ts";
 import { ValueCopies } from "./value-copies.ts";
 
-/** Number of index slots scanned per step. Each may require a disk read. */
-const scanStep = 32;
-/** The time limit for reading one batch, because clients are blocked in the meantime. */
-const partMsMax = 4;
+/** The maximum duration of a slice of reads, and the time that clients get between two slices. */
+const sliceMsMax = 4;
+const pauseMs = 1;
+/** A part ends after this many slices even if it is not full. */
+const partSlicesMax = 32;
+/** Scan cursors are the first bits of physical keys, which are spread evenly below this number. */
+const cursorEnd = 2 ** 32;
 /** Number of elements that take about as long to copy as one key. */
 const elementsPerKey = 10;
 
-export interface CopiesDeps {
-  readonly engine: Pick<Engine, "read">;
-  readonly databases: Databases;
-  readonly monotonicMs: () => number;
-  /**
-   * @throws StrongroomError if the node may no longer read, in which case its store may be closed.
-   */
-  readonly requireLeader: () => void;
-}
+type CopiesDeps = ScanSource & Pick<Replica, "databases" | "keys" | "node">;
+
+const physical = Buffer.alloc(physicalBytes);
 
 export class SlotCopies implements ChangeObserver {
   /** Names of keys that have changed since they were read, one character per byte. */
@@ -49,13 +46,12 @@ export class SlotCopies implements ChangeObserver {
   private readonly deletes: boolean;
   /** Keys that the scan has found but that have not been read yet. */
   private found: Buffer[] = [];
-  /** Null once the scan is complete. */
-  private cursor: bigint | null = 0n;
+  private foundCount = 0;
+  /** `cursorEnd` once the scan has found all keys. */
+  private cursor = 0;
   private isScanned = false;
-  /**
-   * Key counts over all slots: the total at the start of the scan, and the number scanned so far.
-   */
-  private readonly keys = { all: 0, passed: 0 };
+  /** By how much the reads have lowered `changes` so far, while writes have raised it. */
+  copiedChanges = 0;
 
   /** @param deletes - Find the keys without their values, to delete them. */
   constructor(deps: CopiesDeps, slots: SlotTable, deletes = false) {
@@ -77,7 +73,17 @@ export class SlotCopies implements ChangeObserver {
 
   /** Progress as a fraction between 0 and 1. */
   get scannedShare(): number {
-    return this.isScanned ? 1 : Math.min(1, this.keys.passed / Math.max(1, this.keys.all));
+    return this.cursor / cursorEnd;
+  }
+
+  /**
+   * A lower bound on the number of keys in the slots, once `next` has returned. The scan's order
+   * makes its first keys a fair sample, whose error is below three standard deviations.
+   */
+  get keyCountMin(): number {
+    const { foundCount, scannedShare } = this;
+    const estimate = (foundCount - 3 * Math.sqrt(foundCount)) / scannedShare;
+    return Math.max(foundCount, Math.floor(estimate));
   }
 
   /** The number of keys that must be read again. Their names are held in memory. */
@@ -91,40 +97,59 @@ export class SlotCopies implements ChangeObserver {
     return this.changedKeys.size + Math.ceil(elements / elementsPerKey);
   }
 
+  /** The part of `changes` that keeps the scan from advancing: queued edits of large values. */
+  get blockingChanges(): number {
+    return this.queue.hasRoom ? 0 : Math.floor(this.queue.length / elementsPerKey);
+  }
+
   /**
    * Reads the next part of the scan. Returns null once all keys have been read.
    * @throws SLOTS_VALUE_TOO_LARGE; STORE_RECORD_DAMAGED, and the errors of `requireLeader`.
    */
-  next(): MovedKey[] | null {
+  async next(): Promise<MovedKey[] | null> {
     if (this.isScanned) return null;
-    return this.part(({ keyspace, db }) => {
-      const key = this.found.pop();
-      if (key !== undefined) this.read(db, key);
-      else if (this.cursor === null) this.isScanned = true;
-      else {
-        // A corrupted record may belong to any key, so a migration must not skip it.
-        const page = keyspace.directory.scan(db.number, this.cursor, scanStep, !this.deletes);
-        if (this.cursor === 0n) this.keys.all = keyspace.directory.count(db.number);
-        this.keys.passed += page.keys.length;
-        this.cursor = page.cursor === 0n ? null : page.cursor;
-        this.found = page.keys.filter((one) => this.slots[slotOf(one)] === 1);
-      }
+    return this.part(async () => {
+      if (this.found.length === 0 && this.cursor < cursorEnd) await this.findKeys();
+      const hasMore = this.readSlice((db) => {
+        if (this.values.copyMore(db)) return true;
+        const key = this.found.pop();
+        if (key !== undefined) this.read(db, key);
+        return key !== undefined;
+      });
+      this.isScanned = !hasMore && this.cursor === cursorEnd;
       return !this.isScanned;
     });
   }
 
-  /**
-   * Reads a batch of changed keys. @param msMax - The time limit. @throws the same errors as
-   * `next`.
-   */
-  nextChanged(msMax = partMsMax): MovedKey[] {
+  private async findKeys(): Promise<void> {
+    const { deps } = this;
+    const page = await scanPage(deps, deps.databases.ids[0], BigInt(this.cursor), !this.deletes);
+    this.cursor = Number(page.cursor) || cursorEnd;
+    this.found = page.keys.filter((one) => this.slots[slotOf(one)] === 1);
+    this.foundCount += this.found.length;
+  }
+
+  /** Reads changed keys, and then continues large values. @throws the same errors as `next`. */
+  async nextChanged(): Promise<MovedKey[]> {
     // A new iterator for each key would pass over all the deleted ones again.
     const names = this.changedKeys.values();
-    return this.part(({ db }) => {
+    const step = (db: Database): boolean => {
       const name = names.next().value;
-      if (name !== undefined) this.read(db, Buffer.from(name, "latin1"));
-      return name !== undefined;
-    }, msMax);
+      if (name === undefined) return this.values.copyMore(db);
+      const key = Buffer.from(name, "latin1");
+      if (this.isAhead(key)) this.changedKeys.delete(name);
+      else this.read(db, key);
+      return true;
+    };
+    return this.part(() => this.readSlice(step));
+  }
+
+  /** True if the scan has yet to reach the key, so the target has no copy that could be stale. */
+  private isAhead(key: Buffer): boolean {
+    if (this.cursor === cursorEnd) return false;
+    const { keys, databases } = this.deps;
+    keys.root(databases.ids[0], key, 0, key.length, physical, 0);
+    return physical.readUInt32BE(0) >= this.cursor;
   }
 
   private read(db: Database, key: Buffer): void {
@@ -133,24 +158,44 @@ export class SlotCopies implements ChangeObserver {
     else this.values.read(db, key);
   }
 
-  /** Continues large collections, then calls `step` until it returns false or the part is full. */
-  private part(step: (context: CommandContext) => boolean, msMax = partMsMax): MovedKey[] {
-    const { queue, values } = this;
-    const { engine, monotonicMs, requireLeader } = this.deps;
-    requireLeader();
-    const begin = monotonicMs();
+  /** Repeats `slice` until it returns false or the part is full. */
+  private async part(slice: () => boolean | Promise<boolean>): Promise<MovedKey[]> {
+    for (let left = partSlicesMax; left > 0; left--) {
+      await this.deps.node.scheduler.delay(pauseMs);
+      if (!(await slice()) || !this.queue.hasRoom) break;
+    }
+    const before = this.changes;
+    const part = this.queue.takePart();
+    this.copiedChanges += before - this.changes;
+    return part;
+  }
+
+  /**
+   * Repeats `step` while there is time and room.
+   * @returns false if `step` did, because nothing is left.
+   */
+  private readSlice(step: (db: Database) => boolean): boolean {
+    const { queue, changes: before } = this;
+    const { engine, state, node } = this.deps;
+    // The store of a former leader may be closed.
+    state.requireLeader();
+    const endMs = node.clock.monotonicMs() + sliceMsMax;
+    let hasMore = true;
     let failure: unknown = null;
-    // Otherwise the engine would convert the error into a client reply.
-    const run = (context: CommandContext): void => {
+    const slice = look(({ db }) => {
+      // The engine would turn an exception into an error reply.
       try {
-        while (queue.hasRoom && (values.copyMore(context.db) || step(context)))
-          if (monotonicMs() - begin > msMax) break;
+        while (hasMore && queue.hasRoom) {
+          hasMore = step(db);
+          if (node.clock.monotonicMs() > endMs) break;
+        }
       } catch (error) {
         failure = error;
       }
-    };
-    engine.read(look(run), 0, new Args(), discardReply);
+    });
+    engine.read(slice, 0, new Args(), discardReply);
     if (failure !== null) throw failure;
-    return queue.takePart();
+    this.copiedChanges += before - this.changes;
+    return hasMore;
   }
 }

@@ -22,6 +22,7 @@ class RecordingSide implements GroupSide {
     this.calls.push(changes);
     return true;
   }
+  async requireRoom(): Promise<void> {}
   async nowMs(): Promise<number> {
     return 2 ** 41;
   }

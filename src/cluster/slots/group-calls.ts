@@ -59,6 +59,10 @@ const redisReplicasCall = definePeerCall("slots.redis-replicas", reads, (group: 
   group.hasRedisReplicas(),
 );
 
+const roomCall = definePeerCall("slots.room", reads, ({ own }: LocalGroup, keyCount: number) =>
+  own.requireRoom(keyCount),
+);
+
 const beginCall = definePeerCall(
   "slots.begin",
   writes,
@@ -91,6 +95,7 @@ export const slotCalls = [
   timeCall,
   environmentCall,
   redisReplicasCall,
+  roomCall,
   beginCall,
   changeCall,
   writeCall,
@@ -169,6 +174,13 @@ export class RemoteSide implements GroupSide {
 
   hasRedisReplicas(): Promise<boolean> {
     return this.groups.call(this.group, redisReplicasCall, null);
+  }
+
+  /** Versions up to 1.0.0-rc.2 lack this call. If the group is down, the next write reports it. */
+  async requireRoom(keyCount: number): Promise<void> {
+    await this.groups.call(this.group, roomCall, keyCount).catch((error) => {
+      if (!isStrongroomError(error) || error.code === "SLOTS_TARGET_FULL") throw error;
+    });
   }
 
   begin(target: number, slots: SlotTable): Promise<number> {

@@ -23,6 +23,8 @@ export interface GroupSide {
   nowMs(): Promise<number>;
   /** Like `change`, but also writes keys in the same step. */
   write(row: RowChange, keys: readonly MovedKey[]): Promise<boolean>;
+  /** @throws SLOTS_TARGET_FULL if the group's key index would refuse some of this many new keys. */
+  requireRoom(keyCount: number): Promise<void>;
 }
 
 export class OwnSide implements GroupSide {
@@ -81,6 +83,21 @@ export class OwnSide implements GroupSide {
     const refusal = errorIn(await call(replica.engine, movedKeys as CommandSpec, 0, args, options));
     if (refusal === null) return true;
     if (refusal === rowsChanged) return false;
+    // The source repeats the write if a new leader is the reason.
+    this.requireLeader();
     throw new StrongroomError("SLOTS_MOVE_FAILED", refusal);
+  }
+
+  async requireRoom(keyCount: number): Promise<void> {
+    const { memory, flusher } = this.replica;
+    const room = (): number => Math.max(0, memory.index.recordsMax - memory.index.records);
+    this.requireLeader();
+    if (memory.evicts || keyCount <= room()) return;
+    // Deleted keys count until the next flush.
+    await flusher.flush();
+    memory.index.update();
+    if (keyCount <= room()) return;
+    const detail = `the slots have at least ${keyCount} keys, and there is room for ${room()}`;
+    throw new StrongroomError("SLOTS_TARGET_FULL", detail);
   }
 }

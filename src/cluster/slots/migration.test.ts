@@ -36,6 +36,7 @@ class Group {
   readonly cluster = new TestCluster();
   readonly names = ["a", "b"];
   members: Member[] = [];
+  options = {};
   /** Resolves when this group knows the new owner of moved slots. */
   known = Promise.resolve();
   private readonly number: number;
@@ -47,7 +48,7 @@ class Group {
   }
 
   async open(name: string): Promise<Member> {
-    const opened = await this.cluster.open(name);
+    const opened = await this.cluster.open(name, this.options);
     const { replica } = opened.node as unknown as { replica: Replica };
     const migrations = new SlotMigrations(replica, {
       own: this.number,
@@ -192,10 +193,18 @@ for (const seed of sized([1], [1, 2]))
     await closeAll(groups.flatMap(({ members }) => members));
   });
 
-test("slots: the source deletes no key before it has redirected its blocked clients", async () => {
+/** Carries a call from the source to the target. `deliver` runs it there. */
+type Link = <Result>(name: string, deliver: () => Promise<Result>) => Promise<Result>;
+
+/** The source owns all slots. The keys `b` and `{b}…` are in slot 3300. */
+async function twoGroups(link: Link = (_, deliver) => deliver(), targetOptions = {}) {
   const target = new Group(1, () => Promise.reject(new StrongroomError("PEER_UNREACHABLE")));
-  const source = new Group(0, (_, { run }, request) =>
-    run((target.leader as Member).migrations, request, signal),
+  target.options = targetOptions;
+  const source = new Group(0, (_, { name, run }, request) =>
+    link(name, async () => {
+      if (target.leader === undefined) throw new StrongroomError("CLUSTER_NO_LEADER");
+      return run(target.leader.migrations, request, signal);
+    }),
   );
   for (const [group, to] of [[source, allSlots] as const, [target, "none"] as const]) {
     await group.start();
@@ -203,6 +212,26 @@ test("slots: the source deletes no key before it has redirected its blocked clie
     await node.engine.slots.change([{ name: "owned", from: "", to }]);
   }
   const leader = source.leader as Member;
+  return {
+    source,
+    target,
+    leader,
+    /** @returns the source's row, which has the reason for a failure. */
+    async migrate(slots = "3300") {
+      await leader.migrations.begin(1, parseSlots(slots));
+      await leader.migrations.running;
+      return leader.node.engine.slots.rows.get("out");
+    },
+    [Symbol.asyncDispose]: () => closeAll([...source.members, ...target.members]),
+  };
+}
+
+const pairsOf = (length: number, value: string, prefix = "{b}"): string[] =>
+  Array.from({ length }, (_, n) => [`${prefix}${n}`, value]).flat();
+
+test("slots: the source deletes no key before it has redirected its blocked clients", async () => {
+  await using groups = await twoGroups();
+  const { source, leader } = groups;
   await leader.run("xgroup", "create", "b", "g", "$", "mkstream");
   const known = Promise.withResolvers<void>();
   source.known = known.promise;
@@ -215,33 +244,105 @@ test("slots: the source deletes no key before it has redirected its blocked clie
   await leader.migrations.running;
   source.tick();
   await until(async () => (await leader.run("dbsize")) === ":0\r\n");
-  await closeAll([...source.members, ...target.members]);
 });
 
 test.for([
   ["succeeds if the backlog of changes shrinks", 1, / ended .*3300 ?$/],
   ["ends if the keys keep changing", Infinity, /changing too fast/],
 ] as const)("slots: a migration over a slow link %s", async ([, bursts, outcome]) => {
-  const pairs = Array.from({ length: 2000 }, (_, n) => [`{b}${n}`, "v".repeat(1000)]).flat();
+  const pairs = pairsOf(2000, "v".repeat(1000));
   let written = 0;
-  const target = new Group(1, () => Promise.reject(new StrongroomError("PEER_UNREACHABLE")));
-  const source: Group = new Group(0, async (_, { run }, request) => {
-    const { copies } = leader.migrations;
-    if (copies?.scannedShare === 1 && !leader.held && written++ < bursts)
-      await leader.run("mset", ...pairs);
-    if ((copies?.changes ?? 0) > 0) await pause(16_000);
-    return run((target.leader as Member).migrations, request, signal);
+  await using groups = await twoGroups(async (name, deliver) => {
+    const isCopying = leader.migrations.copies?.scannedShare === 1;
+    if (isCopying && written++ < bursts) await leader.run("mset", ...pairs);
+    if (name === "slots.write") await pause(12_000);
+    return deliver();
   });
-  for (const [group, to] of [[source, allSlots] as const, [target, "none"] as const]) {
-    await group.start();
-    const { node } = await leaderOf(group.members);
-    await node.engine.slots.change([{ name: "owned", from: "", to }]);
-  }
-  const leader = source.leader as Member;
+  const leader: Member = groups.leader;
   await leader.run("set", "b", "v");
-  await leader.migrations.begin(1, parseSlots("3300"));
-  await leader.migrations.running;
-  expect(leader.node.engine.slots.rows.get("out")).toMatch(outcome);
-  if (bursts === 1) expect(await target.leader?.run("dbsize")).toBe(":2001\r\n");
-  await closeAll([...source.members, ...target.members]);
+  expect(await groups.migrate()).toMatch(outcome);
+  if (bursts === 1) expect(await groups.target.leader?.run("dbsize")).toBe(":2001\r\n");
+});
+
+const slowWrites: Link = async (name, deliver) => {
+  if (name === "slots.write") await pause(200);
+  return deliver();
+};
+
+test.for([
+  ["keys", ["mset"], ["get"]],
+  ["a large hash", ["hset", "b"], ["hget", "b"]],
+] as const)(
+  "slots: a client that writes %s faster than the copy is throttled",
+  { tags: "slow" },
+  async ([, [command, ...key], [read, ...readKey]]) => {
+    await using groups = await twoGroups(slowWrites);
+    const { leader, target } = groups;
+    let batches = 0;
+    const write = () =>
+      leader.run(command, ...key, ...pairsOf(1000, `v${++batches}`, `{b}${batches % 5}:`));
+    while (batches < 5) await write();
+    const outcome = groups.migrate();
+    let waitedMsMax = 0;
+    for (; batches < 120; await pause(70)) {
+      const beganMs = performance.now();
+      while (leader.held) await pause(1);
+      waitedMsMax = Math.max(waitedMsMax, performance.now() - beganMs);
+      if (groups.source.serves(3300) === undefined) break;
+      await write();
+    }
+    expect(batches).toBeLessThan(120);
+    expect(await outcome).toBe("1 ended 1 3300");
+    expect(waitedMsMax).toBeLessThan(2000);
+    expect(await target.leader?.run(read, ...readKey, `{b}${batches % 5}:7`)).toContain(
+      `v${batches}\r`,
+    );
+  },
+);
+
+test("slots: a copy survives a lost reply and an election in the target", async () => {
+  let writes = 0;
+  await using groups = await twoGroups(async (name, deliver) => {
+    const number = name === "slots.write" ? ++writes : 0;
+    const reply = deliver();
+    if (number === 4) target.cluster.depose();
+    if (number !== 2) return reply;
+    await reply;
+    throw new StrongroomError("PEER_UNREACHABLE", "the reply was lost");
+  });
+  const target: Group = groups.target;
+  await groups.leader.run("rpush", "b", ...pairsOf(4000, "v"));
+  expect(await groups.migrate()).toBe("1 ended 1 3300");
+  expect(await target.leader?.run("llen", "b")).toBe(":8000\r\n");
+});
+
+test("slots: a handover that takes too long is repeated without a new copy", async () => {
+  let wasHeldTooLong = true;
+  let writes = 0;
+  await using groups = await twoGroups(async (name, deliver) => {
+    const number = name === "slots.write" ? ++writes : 0;
+    if (number === 1) await leader.run("set", "b", "2");
+    if (number === 2) {
+      await pause(3100);
+      wasHeldTooLong = leader.held;
+      await leader.run("set", "b", "3");
+    }
+    return deliver();
+  });
+  const leader: Member = groups.leader;
+  await leader.run("set", "b", "1");
+  expect(await groups.migrate()).toBe("1 ended 1 3300");
+  expect([wasHeldTooLong, await groups.target.leader?.run("get", "b")]).toEqual([
+    false,
+    "$1\r\n3\r\n",
+  ]);
+});
+
+test("slots: nothing is copied to a target whose index cannot hold the keys", async () => {
+  await using groups = await twoGroups(undefined, { indexBytesMax: 300_000 });
+  await groups.leader.run("mset", ...pairsOf(6000, "v", "key"));
+  expect(await groups.migrate(allSlots)).toContain("[SLOTS_TARGET_FULL]");
+  expect(await groups.target.leader?.run("dbsize")).toBe(":0\r\n");
+  groups.target.tick();
+  expect(await groups.migrate("0-4000")).toBe("2 ended 1 0-4000");
 });

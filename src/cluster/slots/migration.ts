@@ -5,43 +5,45 @@
  *
  * Hazards: a write during the copy must reach the target, so changed keys are copied again. The
  * last of them are copied while all of the source's clients wait. The source gives up the slots
- * only if no key has changed since then.
+ * only if no key has changed since then. Clients can write faster than keys are copied, so their
+ * writes are throttled if the migration would otherwise never end.
  * @module
  */
 
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
-import type { Scheduler } from "../../base/ports.ts";
+import type { Clock, Scheduler } from "../../base/ports.ts";
 import { difference, formatSlots, haveCommon } from "../../base/slots.ts";
 import { withTimeout } from "../../base/timeout.ts";
 import { waitUntil } from "../../base/wait-until.ts";
 import type { MovedKey } from "../../state/commands/server/moved-keys.ts";
 import {
-  type IncomingMigration,
   type OutgoingMigration,
   removedRow,
-  SlotState,
   type SlotTable,
 } from "../../state/keyspace/slots/state.ts";
 import * as steps from "../../state/keyspace/slots/steps.ts";
 import type { SlotCopies } from "./copies.ts";
-import type { GroupSide } from "./group-side.ts";
+import type { GroupSide, OwnSide } from "./group-side.ts";
+import { PartSender } from "./part-sender.ts";
 
 export interface MigrationDeps {
   /** The number of the source group, which this node leads. */
   readonly source: number;
-  readonly own: GroupSide;
+  readonly own: OwnSide;
   readonly group: (number: number) => GroupSide;
   /** Starts tracking changes to the keys in these slots. */
   readonly watch: (slots: SlotTable) => SlotCopies;
   readonly unwatch: (copies: SlotCopies) => void;
   /** Pauses all of this node's clients until the returned function is called. */
   readonly hold: () => () => void;
+  /** Like `hold`, but only for writes. */
+  readonly holdWrites: () => () => void;
   /** True while an erasure is searching for keys, during which slots must not be migrated. */
   readonly isErasing: () => boolean;
   /** Resolves once this node redirects clients to the new owner, or the signal is aborted. */
   readonly isKnown: (migration: OutgoingMigration, signal: AbortSignal) => Promise<void>;
   readonly scheduler: Scheduler;
-  readonly monotonicMs: () => number;
+  readonly clock: Clock;
 }
 
 /** Clients are paused only once about this many keys are left. */
@@ -54,12 +56,18 @@ const changedKeysMax = 2_000_000;
 const stallMsMax = 30_000;
 /** The maximum time for which clients are paused. */
 const holdMsMax = 3000;
-/** The pause between parts, during which clients are served. */
-const pauseMs = 1;
+/** If this many pauses were too short for the last keys, the migration fails. */
+const handoversMax = 5;
+/** While the backlog must shrink, clients may add this fraction of the changes that are copied. */
+const refillShare = 2 / 3;
+/** The maximum time for which throttling delays a write. */
+const throttleMsMax = 1000;
+const pollMs = 1;
 /** The delay before the next attempt to reach the target. */
 const retryMs = 100;
 
 const tooFast = "keys are changing too fast";
+const noResponse = "a group did not respond in time";
 const failed = (why: string): StrongroomError => new StrongroomError("SLOTS_MOVE_FAILED", why);
 const undone = (): StrongroomError => failed("another node has rolled back the migration");
 const newLeader = (): StrongroomError => failed("the group's leader has changed");
@@ -70,55 +78,81 @@ class Migration {
   private readonly migration: OutgoingMigration;
   private readonly target: GroupSide;
   private readonly copies: SlotCopies;
-  /** The target's row while it is accepting keys from this migration. */
-  private incoming: IncomingMigration;
-  /** True once clients are no longer paused. */
-  private isOver = false;
+  private readonly sender: PartSender;
 
   constructor(deps: MigrationDeps, migration: OutgoingMigration, copies: SlotCopies) {
     this.deps = deps;
     this.migration = migration;
     this.target = deps.group(migration.target);
     this.copies = copies;
-    const { number, slots } = migration;
-    this.incoming = { number, state: "receiving", slots, parts: 0 };
-  }
-
-  /** The target's expected state, unless another node has ended the migration. */
-  private get expected(): SlotState {
-    const { name, to } = new SlotState(new Map()).setIncoming(this.deps.source, this.incoming);
-    return new SlotState(new Map([[name, to]]));
+    const check = (): void => this.check();
+    this.sender = new PartSender({ ...deps, target: this.target, check }, migration);
   }
 
   async run(): Promise<void> {
     const { copies, deps } = this;
     await this.receive();
-    for (let part = copies.next(); part !== null; part = copies.next()) {
+    let part = await copies.next();
+    await this.target.requireRoom(copies.keyCountMin);
+    for (; part !== null; part = await copies.next()) {
       await this.send(part);
-      if (copies.changedKeyCount > waitingKeysMax && !(await this.catchUp(waitingKeysMax)))
-        throw failed(tooFast);
-      await deps.scheduler.delay(pauseMs);
+      await this.limitBacklog();
     }
-    while (deps.isErasing()) {
-      await this.send(copies.nextChanged());
-      await deps.scheduler.delay(copies.changes > 0 ? pauseMs : retryMs);
+    for (let left = handoversMax; left > 0; left--) {
+      while (deps.isErasing()) {
+        await this.limitBacklog();
+        await this.send(await copies.nextChanged());
+        await deps.scheduler.delay(retryMs);
+      }
+      const hasCaughtUp = await this.catchUp(lastKeysMax);
+      if (await this.handOver()) return;
+      if (!hasCaughtUp) break;
     }
-    await this.catchUp(lastKeysMax);
-    await this.handOver();
+    throw failed(copies.changes > 0 ? tooFast : noResponse);
+  }
+
+  /** Bounds the memory of the changes that wait for the end of the scan. */
+  private async limitBacklog(): Promise<void> {
+    const { changes, changedKeyCount, blockingChanges } = this.copies;
+    const excess = Math.max(0, changedKeyCount - waitingKeysMax) + blockingChanges;
+    if (!(await this.catchUp(Math.max(lastKeysMax, changes - excess)))) throw failed(tooFast);
   }
 
   /** Copies changed keys until this many are left. @returns false if it cannot keep up. */
   private async catchUp(keysMax: number): Promise<boolean> {
     const { copies, deps } = this;
+    // Writes come in bursts, which are no reason to throttle them.
+    let limit = copies.changes + keysMax / 4;
+    let copied = copies.copiedChanges;
     let best = { changes: Number.POSITIVE_INFINITY, atMs: 0 };
     for (let { changes } = copies; changes > keysMax; { changes } = copies) {
-      const atMs = deps.monotonicMs();
+      const atMs = deps.clock.monotonicMs();
       if (changes < best.changes - lastKeysMax) best = { changes, atMs };
       if (atMs - best.atMs >= stallMsMax) return false;
-      if (copies.changedKeyCount > changedKeysMax) throw failed(tooFast);
-      await this.send(copies.nextChanged());
+      await this.send(await copies.nextChanged());
+      limit = Math.max(keysMax, limit - (copies.copiedChanges - copied) * (1 - refillShare));
+      copied = copies.copiedChanges;
+      if (copies.changes > limit) await this.throttle(limit);
+      // One write can add a large value, and must not hold back all others until it is copied.
+      limit = Math.max(limit, copies.changes);
     }
     return true;
+  }
+
+  /** Holds back writes while it copies changed keys, until this many are left. */
+  private async throttle(keysMax: number): Promise<void> {
+    const release = this.deps.holdWrites();
+    let copying = Promise.resolve();
+    await withTimeout(this.deps.scheduler, throttleMsMax, (signal) => {
+      copying = this.copyChanges(keysMax, signal);
+      return copying;
+    }).finally(release);
+    await copying;
+  }
+
+  private async copyChanges(keysMax: number, signal: AbortSignal): Promise<void> {
+    const { copies } = this;
+    while (copies.changes > keysMax && !signal.aborted) await this.send(await copies.nextChanged());
   }
 
   /** The target first deletes any keys left over from earlier migrations. */
@@ -135,60 +169,73 @@ class Migration {
     });
   }
 
-  private async send(keys: readonly MovedKey[]): Promise<void> {
+  private check(): void {
+    this.deps.own.requireLeader();
     if (this.copies.isFlushed) throw failed("all keys were deleted during the migration");
-    if (keys.length === 0) return;
-    const next = { ...this.incoming, parts: this.incoming.parts + 1 };
-    if (!(await this.target.write(this.expected.setIncoming(this.deps.source, next), keys)))
-      throw failed("the keys on the target were deleted during the migration");
-    this.incoming = next;
+    if (this.copies.changedKeyCount > changedKeysMax) throw failed(tooFast);
   }
 
-  private async handOver(): Promise<void> {
-    const { deps, copies } = this;
-    const end = deps.monotonicMs() + holdMsMax;
-    const release = deps.hold();
+  private send(keys: readonly MovedKey[]): Promise<void> {
+    this.check();
+    return this.sender.send(keys);
+  }
+
+  /** @returns false if the pause was too short for the last keys, so the copy must continue. */
+  private async handOver(): Promise<boolean> {
+    const { scheduler, clock } = this.deps;
+    // Clients must not wait for an election in the target.
+    await this.sender.applied;
+    const endMs = clock.monotonicMs() + holdMsMax;
+    const release = this.deps.hold();
+    let preparing = Promise.resolve(false);
     try {
       // An unresponsive group must not extend the client pause.
-      const isReady = await withTimeout(deps.scheduler, holdMsMax, () => this.prepare(end));
-      if (!isReady) throw failed(copies.changes > 0 ? tooFast : "a group did not respond in time");
-      await this.give();
-      await withTimeout(deps.scheduler, holdMsMax, (signal) => this.taken(signal));
+      const isReady = await withTimeout(scheduler, holdMsMax, (signal) => {
+        preparing = this.prepare(endMs, signal);
+        return preparing;
+      });
+      if (isReady === true) {
+        await this.give();
+        await withTimeout(scheduler, holdMsMax, (signal) => this.taken(signal));
+        return true;
+      }
     } finally {
-      this.isOver = true;
       release();
     }
+    // A target whose copy is complete accepts no more changes.
+    if (await preparing) throw failed(noResponse);
+    return false;
   }
 
   /**
-   * Brings the target up to date while clients are paused. @returns false if `endMs` is reached.
+   * Brings the target up to date while clients are paused.
+   * @returns false if the pause has ended or an erasure has begun. The target then accepts more.
    */
-  private async prepare(endMs: number): Promise<boolean> {
-    const { deps, copies, migration, target } = this;
+  private async prepare(endMs: number, signal: AbortSignal): Promise<boolean> {
+    const { deps, copies, migration, sender } = this;
     // After this, the log contains every write that clients sent earlier.
     if (!(await deps.own.change(steps.confirmMigration(await deps.own.state(), migration))))
       throw undone();
-    for (;;) {
-      if (this.isOver) return false;
+    do {
+      await this.copyChanges(0, signal);
+      await sender.applied;
+      if (signal.aborted) return false;
       if (copies.changes === 0) copies.values.end();
-      if (copies.changes === 0) break;
-      await this.send(copies.nextChanged(holdMsMax));
-    }
+    } while (copies.changes > 0);
     await this.awaitExpiries(endMs);
-    const { expected, incoming } = this;
-    if (!(await target.change(steps.completeMigration(expected, deps.source, incoming))))
-      throw undone();
+    if (signal.aborted || deps.isErasing()) return false;
+    if (!(await sender.complete())) throw undone();
     return true;
   }
 
   /** A copied key that has expired here must not reappear because the target's clock is behind. */
   private async awaitExpiries(endMs: number): Promise<void> {
-    const { own, scheduler, monotonicMs } = this.deps;
+    const { own, scheduler, clock } = this.deps;
     const nowMs = await own.nowMs();
     while (this.copies.values.firstExpiryMs <= nowMs) {
       const behindMs = nowMs - (await this.target.nowMs());
       if (behindMs <= 0) return;
-      if (monotonicMs() + behindMs > endMs)
+      if (clock.monotonicMs() + behindMs > endMs)
         throw failed(`the clock of group ${this.migration.target} is ${behindMs} ms behind`);
       await scheduler.delay(behindMs);
     }
@@ -212,7 +259,7 @@ class Migration {
   private async taken(signal: AbortSignal): Promise<void> {
     const { deps } = this;
     const given = (await deps.own.state()).outgoing as OutgoingMigration;
-    await waitUntil(deps, { pollMs: pauseMs, signal }, () => isSettled(deps, given));
+    await waitUntil(deps, { pollMs, signal }, () => isSettled(deps, given));
     await deps.isKnown(given, signal);
   }
 }

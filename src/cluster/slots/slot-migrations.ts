@@ -12,14 +12,12 @@ import type { Replica } from "../../replica/replica.ts";
 import { statusCall } from "../../replica/status.ts";
 import { leftoverRow, SlotState, type SlotTable } from "../../state/keyspace/slots/state.ts";
 import { requireIntroduced } from "../introductions.ts";
-import { type CopiesDeps, SlotCopies } from "./copies.ts";
+import { SlotCopies } from "./copies.ts";
 import { environmentOf } from "./environment.ts";
 import { type GroupCalls, type LocalGroup, RemoteSide } from "./group-calls.ts";
 import { OwnSide } from "./group-side.ts";
 import { beginMigration, finishMigration, type MigrationDeps, runMigration } from "./migration.ts";
 
-/** The pause between parts of a deletion, during which clients are served. */
-const pauseMs = 1;
 const retryMs = 100;
 /** How long a migration waits to learn whether a group has Redis replicas. */
 const askMsMax = 2000;
@@ -33,26 +31,23 @@ export class SlotMigrations implements LocalGroup {
   readonly own: OwnSide;
   private readonly groups: GroupCalls;
   private readonly deps: MigrationDeps;
-  private readonly source: CopiesDeps;
   private isMigrating = false;
   /** True during a migration's handover. Blocked clients are redirected when it ends. */
   private isHolding = false;
 
   constructor(replica: Replica, groups: GroupCalls) {
-    const { engine, node, databases } = replica;
+    const { node, databases } = replica;
     const { scheduler, clock } = node;
     const { changeObservers } = databases.resident;
-    const monotonicMs = (): number => clock.monotonicMs();
     this.replica = replica;
     this.groups = groups;
     this.own = new OwnSide(replica);
-    this.source = { engine, databases, monotonicMs, requireLeader: () => this.own.requireLeader() };
     this.deps = {
       source: groups.own,
       own: this.own,
       group: (number) => new RemoteSide(groups, number),
       watch: (slots) => {
-        const copies = new SlotCopies(this.source, slots);
+        const copies = new SlotCopies(replica, slots);
         changeObservers.add(copies);
         this.copies = copies;
         return copies;
@@ -63,10 +58,11 @@ export class SlotMigrations implements LocalGroup {
         copies.values.end();
       },
       hold: () => this.holdClients(),
+      holdWrites: () => node.observers.hold("writes"),
       isErasing: () => replica.erasures.isDeleting,
       isKnown: (migration, signal) => groups.isKnown(migration, signal),
       scheduler,
-      monotonicMs,
+      clock,
     };
   }
 
@@ -163,14 +159,14 @@ export class SlotMigrations implements LocalGroup {
   }
 
   private async deleteLeftover(signal: AbortSignal): Promise<void> {
-    const { own, deps } = this;
+    const { own } = this;
     const state = await own.state();
     const text = state.rows.get(leftoverRow) ?? "";
     const row = { name: leftoverRow, from: text, to: text };
-    const keys = new SlotCopies(this.source, state.leftover, true);
-    for (let part = keys.next(); part !== null; part = keys.next()) {
+    const keys = new SlotCopies(this.replica, state.leftover, true);
+    for (let part = await keys.next(); part !== null; part = await keys.next()) {
+      signal.throwIfAborted();
       if (part.length > 0 && !(await own.write(row, part))) return;
-      await deps.scheduler.delay(pauseMs, signal);
     }
     await own.change([{ ...row, to: "" }]);
   }

@@ -8,15 +8,13 @@
 
 import { assert } from "../../base/assert.ts";
 import { readInternalLocally } from "../../replica/api/call.ts";
+import { scanPage } from "../../replica/records/complete-scan.ts";
 import type { SearchRow } from "../../replica/shared/erasure-rows.ts";
 import { queueKeyName } from "../../state/acl/queue-actions.ts";
-import { Args } from "../../state/commands/args.ts";
-import { look } from "../../state/commands/look.ts";
 import { Catalog } from "../../state/commands/queues/catalog.ts";
 import { dropQueue } from "../../state/commands/queues/drop.ts";
 import { erasedKeys, erasedKeysArgs } from "../../state/commands/server/erasure.ts";
 import type { Database } from "../../state/keyspace/api.ts";
-import { discardReply } from "../../state/machine/discard.ts";
 import type { ErasureReplica } from "./erasure-replica.ts";
 import { PrefixMatcher } from "./marks.ts";
 import { heldSlots } from "./slots.ts";
@@ -24,9 +22,7 @@ import { changeRows, write } from "./writes.ts";
 
 /** The maximum number of erasures in one search. Each write repeats their ids. */
 export const searchedMax = 100;
-/** One step reads whole records, and also visits all unflushed keys. */
-const stepBytes = 1 << 20;
-const stepKeysMax = 512;
+const stepQueuesMax = 512;
 /** The maximum duration of a slice, and the time that clients get between two slices. */
 const partMsMax = 4;
 const pauseMs = 1;
@@ -77,40 +73,23 @@ class Matches {
 }
 
 /** @throws STORE_RECORD_DAMAGED, because a corrupted record may belong to any key. */
-function readPart(
+async function readPart(
   replica: ErasureReplica,
   matcher: PrefixMatcher,
   keyspaceId: number,
   to: Matches,
-): void {
-  const { node, store } = replica;
-  const { clock } = node;
+): Promise<void> {
+  const { clock } = replica.node;
   const endMs = clock.monotonicMs() + partMsMax;
-  const recordBytes = (store.stats().bytes + 1) / (store.indexRecords + 1);
-  const stepKeys = Math.min(Math.ceil(stepBytes / recordBytes), stepKeysMax);
-  let failure: unknown = null;
-  const read = look(({ keyspace }) => {
-    const number = keyspace.numberOf(keyspaceId);
-    // The engine would turn an exception into an error reply.
-    try {
-      if (number < 0 || (to.cursor === 0n && keyspace.directory.count(number) === 0))
-        to.cursor = null;
-      while (to.cursor !== null && !to.isComplete) {
-        const page = keyspace.directory.scan(number, to.cursor, stepKeys, true);
-        to.cursor = page.cursor === 0n ? null : page.cursor;
-        for (const key of page.keys) {
-          const ids = matcher.match(key);
-          if (ids !== null) to.add(key, ids);
-        }
-        if (clock.monotonicMs() >= endMs) return;
-      }
-    } catch (error) {
-      failure = error;
+  while (to.cursor !== null && !to.isComplete) {
+    const page = await scanPage(replica, keyspaceId, to.cursor);
+    to.cursor = page.cursor === 0n ? null : page.cursor;
+    for (const key of page.keys) {
+      const ids = matcher.match(key);
+      if (ids !== null) to.add(key, ids);
     }
-  });
-  replica.state.requireLeader();
-  replica.engine.read(read, 0, new Args(), discardReply);
-  if (failure !== null) throw failure;
+    if (clock.monotonicMs() >= endMs) return;
+  }
 }
 
 /** Keeps reading until a write is due. @returns the keys, and the row after their deletion. */
@@ -119,7 +98,7 @@ async function findKeys(replica: ErasureReplica, matcher: PrefixMatcher, search:
   const matches = new Matches(search);
   const endMs = clock.monotonicMs() + writeMsMax;
   for (;;) {
-    readPart(replica, matcher, search.keyspaces[0], matches);
+    await readPart(replica, matcher, search.keyspaces[0], matches);
     if (matches.isComplete || clock.monotonicMs() >= endMs) break;
     await scheduler.delay(pauseMs);
   }
@@ -137,7 +116,7 @@ async function dropQueues(
   const found = { ...before };
   for (let after = ""; replica.hasQueues; await replica.node.scheduler.delay(pauseMs)) {
     replica.state.requireLeader();
-    const read = (db: Database) => new Catalog(db).list(after, stepKeysMax);
+    const read = (db: Database) => new Catalog(db).list(after, stepQueuesMax);
     const page = await readInternalLocally(replica.engine, read);
     if (page.length === 0) break;
     for (const { name } of page) {

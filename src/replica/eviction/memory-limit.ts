@@ -122,7 +122,8 @@ export class MemoryLimit {
     return this.deps.databases.accesses.policy;
   }
 
-  private get evicts(): boolean {
+  /** True if the settings allow eviction. */
+  get evicts(): boolean {
     const { bytesMax, name } = this.settings;
     return bytesMax > 0 && name !== "noeviction";
   }
@@ -185,7 +186,7 @@ export class MemoryLimit {
     const { spent } = this;
     if (before === 0) spent.units = 0;
     // Job queues delete with scripts. Those run as under `maxmemory` for as long as that is safe.
-    if (!isExhausted || (spec.runsScripts && !lacksSlots))
+    if (!isExhausted || (spec.group === "scripting" && !lacksSlots))
       return addsKey(this.deps, spec, db, args);
     const adds = addsSlot(this.deps, spec, db, args, this.deps.proposer.bytes + before);
     if (typeof adds === "boolean") return adds;

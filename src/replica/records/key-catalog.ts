@@ -271,9 +271,7 @@ export class NodeKeyCatalog implements KeyCatalog {
     this.charge(Math.min(indexRecords, stepUnits + 8 * count) * slotUnits);
     const next = this.scanStore(keyspace, cursor, count, (physical) => {
       if (isStrict && this.isAliveByIndex(physical) === false) return;
-      const name = isStrict
-        ? this.nameOf(keyspace, physical)
-        : this.readableName(keyspace, physical);
+      const name = this.readableName(keyspace, physical, isStrict);
       this.charge(nameUnits + (name?.length ?? 0) / 2);
       if (name !== null) keys.push(name);
     });
@@ -355,16 +353,17 @@ export class NodeKeyCatalog implements KeyCatalog {
   /**
    * Like `nameOf`, but also null for a corrupted record, so that a scan finds the other keys. The
    * same holds for a record that the store will fetch, together with those of the other keys.
+   * @param isStrict - Throws for a corrupted record, even if its key is cached.
    */
-  private readableName(keyspace: number, physical: Buffer): Buffer | null {
-    const id = this.inMemory.find(this.data.resident.entries, physical);
+  private readableName(keyspace: number, physical: Buffer, isStrict = false): Buffer | null {
+    const id = isStrict ? 0 : this.inMemory.find(this.data.resident.entries, physical);
     if (id !== 0) return this.liveName(id, this.data.nowMs);
     try {
       return this.nameOf(keyspace, physical);
     } catch (error) {
       const isNoted = isStrongroomError(error, "STORE_RECORD_COLD");
       if (isNoted && !this.deps.store.fetcher.isFull) return null;
-      if (!isStrongroomError(error, "STORE_RECORD_DAMAGED")) throw error;
+      if (isStrict || !isStrongroomError(error, "STORE_RECORD_DAMAGED")) throw error;
       return null;
     }
   }
