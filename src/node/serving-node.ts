@@ -211,7 +211,8 @@ export class ServingNode implements StrongroomNode {
     return backup.takeBase();
   }
 
-  openBackup(signal: AbortSignal, progress: BackupSource["progress"]) {
+  openBackup(given: AbortSignal, progress: BackupSource["progress"]) {
+    const signal = AbortSignal.any([given, this.ending.signal]);
     const objects = this.replica.backup?.objects;
     if (objects === undefined) throw new StrongroomError("BACKUP_NOT_CONFIGURED");
     const { kekSet, primitives, scheduler } = this.node;
@@ -226,8 +227,7 @@ export class ServingNode implements StrongroomNode {
 
   readonly readPastKeys: StrongroomNode["readPastKeys"] = async (request, options, visit) => {
     if (this.readingPast !== null) throw new StrongroomError("PAST_BUSY");
-    const signal = AbortSignal.any([options.signal, this.ending.signal]);
-    const { source } = this.openBackup(signal, options.progress);
+    const { source } = this.openBackup(options.signal, options.progress);
     const timeline = this.replica.backup?.status().timeline ?? "";
     const parts = { node: this.node, source, erasure: this.erasure, timeline };
     const reading = readPastKeys(parts, request, visit).finally(() => {

@@ -90,7 +90,12 @@ function Configured({ health, statuses }: { health: Health; statuses: readonly S
     one.gaps,
     one.problem === "",
   ]);
-  const poll = usePoll(async (options) => toPlain(await admin.listBackup({}, options)), [], null);
+  // Listing a large backup can take minutes.
+  const poll = usePoll(
+    async (options) => toPlain(await admin.listBackup({}, { ...options, timeoutMs: 0 })),
+    [],
+    null,
+  );
   const listed = useRef(shape.join());
   useEffect(() => {
     if (listed.current !== shape.join()) poll.reload();

@@ -87,7 +87,7 @@ export class BaseAttempt {
       await this.uploadAll(state, writerEpoch);
     } finally {
       this.left.clear();
-      links.remove();
+      await links.remove();
       this.hasLinks = false;
     }
     // The writer epochs of these entries may hold keys that the store needs.

@@ -4,6 +4,7 @@
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
+import { emptyFolder } from "../../cluster/snapshot/files.ts";
 import { removeFolder } from "../../cluster/snapshot/send.ts";
 import { controlTables, keyringKey } from "../../control/records.ts";
 import type { Point } from "../../formats/backup/content.ts";
@@ -83,8 +84,9 @@ export class Links {
       const { bytes: manifest, state } = store.readManifest(directory);
       const { slotRows, featureLevel } = rows.at(index);
       const timeMs = Math.max(beganMs, wallTimeOf(replica, Number(commitTs >> 16n)));
-      for (const name of disk.list(directory))
-        if (!name.endsWith(".segment")) disk.unlink(`${directory}/${name}`);
+      const segments = disk.list(directory).filter((name) => name.endsWith(".segment"));
+      await emptyFolder(node, directory, new Set(segments));
+      scope.signal.throwIfAborted();
       return {
         index,
         timeMs,
@@ -113,8 +115,9 @@ export class Links {
     await this.replica.node.disk.unlinkInPieces(segmentPath(this.directory, segment));
   }
 
-  remove(): void {
+  async remove(): Promise<void> {
     const { disk } = this.replica.node;
+    await emptyFolder(this.replica.node, this.directory);
     removeFolder(disk, this.directory);
     if (disk.list(this.parent).length === 0) removeFolder(disk, this.parent);
   }

@@ -17,19 +17,18 @@ import { withProgress } from "./streams.ts";
 
 type Verification = MessageInitShape<typeof VerifyBackupResponseSchema>;
 
-const listMsMax = 12_000;
 const findingsMax = 100;
 
 const msOf = ({ time }: { readonly time: string }): bigint => BigInt(Date.parse(time));
 
-/** @throws BACKUP_NOT_CONFIGURED, DESTINATION_*, KEK_*. */
+/**
+ * Only each request has a timeout, because their number grows with the backup.
+ * @throws BACKUP_NOT_CONFIGURED, DESTINATION_*, KEK_*.
+ */
 export async function listBackup(backend: AdminBackend) {
-  const { source, keks } = backend.openBackup(AbortSignal.timeout(listMsMax), () => {});
+  const { source, keks } = backend.openBackup(new AbortController().signal, () => {});
   await using all = new Timelines(source);
-  const { timelines } = await listTimelines(all, systemClock.nowMs()).catch((cause) => {
-    if (!source.signal.aborted) throw cause;
-    throw new StrongroomError("DESTINATION_UNREACHABLE", "no response in time", { cause });
-  });
+  const { timelines } = await listTimelines(all, systemClock.nowMs());
   return {
     destination: source.objects.url,
     kekSpecs: [...keks],
