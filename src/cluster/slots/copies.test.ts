@@ -4,9 +4,12 @@ import { expect, test } from "vitest";
 import { allSlots, parseSlots } from "../../base/slots.ts";
 import { openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { readLocally } from "../../replica/api/call.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { slotOf } from "../../state/commands/slot.ts";
 import { SlotCopies } from "./copies.ts";
+import { CopyQueue } from "./copy-queue.ts";
+import { ValueCopies } from "./value-copies.ts";
 
 function copiesOf({ node }: TestNode, slots = allSlots, deletes = false): SlotCopies {
   const { replica } = node as unknown as { replica: Replica };
@@ -77,5 +80,40 @@ test("copies: a changed key is read again only if the scan has passed it", async
   sent.push(...(await copies.nextChanged()));
   const current = sent.filter(({ payload }) => payload.includes("new"));
   expect(new Set(current.map(({ key }) => String(key))).size).toBe(names.length);
+  await opened.node.close();
+});
+
+test("copies: long names count by their size, in the backlog and in a part", async () => {
+  const opened = await openTestNode(new MemoryDisk());
+  const names = ["a", "b"].map((letter) => letter.repeat(25_600));
+  for (const name of names) await opened.run("rpush", name, ...Array(1100).fill("element"));
+  const copies = copiesOf(opened);
+  await scanned(copies);
+  for (let n = 0; n < 40; n++) await opened.run("rpush", names[n % 2], "element");
+  expect(copies.changedKeyCount).toBe(202);
+  expect((await copies.nextChanged()).length).toBeLessThan(25);
+  await copies.nextChanged();
+  expect(copies.changes).toBe(0);
+  await opened.node.close();
+});
+
+test("copies: few of many large values are followed, and they are completed in parts", async () => {
+  const opened = await openTestNode(new MemoryDisk());
+  const { databases, engine } = (opened.node as unknown as { replica: Replica }).replica;
+  const queue = new CopyQueue();
+  const values = new ValueCopies(databases, queue, 50_000);
+  let completed = 0;
+  for (let n = 0; n < 10; n++) {
+    await opened.run("json.set", `k${n}`, "$", `"${"x".repeat(400_000)}"`);
+    await opened.run("expire", `k${n}`, "1000");
+    await readLocally(engine, (keyspace) => {
+      values.read(keyspace.database(0), Buffer.from(`k${n}`));
+      values.copyMore(keyspace.database(0));
+    });
+    completed += queue.takePart().filter(({ expireAt }) => expireAt > 0).length;
+  }
+  expect([completed, databases.resident.changeObservers.ofElements.size]).toEqual([2, 8]);
+  values.completeAll();
+  expect([queue.takePart().length, queue.takePart().length]).toEqual([5, 3]);
   await opened.node.close();
 });

@@ -17,7 +17,7 @@ import { internalKeyspace } from "../../state/keyspace/internal-database.ts";
 import type { ChangeObserver } from "../../state/keyspace/resident/ports.ts";
 import type { SlotTable } from "../../state/keyspace/slots/state.ts";
 import { discardReply } from "../../state/machine/discard.ts";
-import { CopyQueue } from "./copy-queue.ts";
+import { CopyQueue, itemBytes } from "./copy-queue.ts";
 import { ValueCopies } from "./value-copies.ts";
 
 /** The maximum duration of a slice of reads, and the time that clients get between two slices. */
@@ -27,8 +27,13 @@ const pauseMs = 1;
 const partSlicesMax = 32;
 /** Scan cursors are the first bits of physical keys, which are spread evenly below this number. */
 const cursorEnd = 2 ** 32;
-/** Number of elements that take about as long to copy as one key. */
-const elementsPerKey = 10;
+/** Ten small elements take about as long to copy as one key. */
+const bytesPerKey = 10 * itemBytes;
+/** Beyond this number, the names of the changed keys would use too much memory. */
+const changedKeysMax = 2_000_000;
+
+/** A key with a long name counts as several. */
+const weightOf = (name: string): number => 1 + Math.floor(name.length / itemBytes);
 
 type CopiesDeps = ScanSource & Pick<Replica, "databases" | "keys" | "node">;
 
@@ -39,6 +44,10 @@ export class SlotCopies implements ChangeObserver {
   private readonly changedKeys = new Set<string>();
   /** True once all keys have been deleted or swapped, in which case the migration must restart. */
   isFlushed = false;
+  /** True once too many keys have changed to track them, in which case it must restart too. */
+  hasOverflowed = false;
+  /** The sum of `weightOf` for the keys that must be read again. */
+  changedKeyCount = 0;
   readonly values: ValueCopies;
   private readonly queue = new CopyQueue();
   private readonly deps: CopiesDeps;
@@ -62,9 +71,17 @@ export class SlotCopies implements ChangeObserver {
   }
 
   changed(keyspace: number, buffer: Buffer, start: number, end: number): void {
-    if (keyspace >= internalKeyspace) return;
-    if (this.slots[slotOf(buffer.subarray(start, end))] === 1)
-      this.changedKeys.add(buffer.toString("latin1", start, end));
+    if (keyspace >= internalKeyspace || this.hasOverflowed) return;
+    if (this.slots[slotOf(buffer.subarray(start, end))] !== 1) return;
+    const name = buffer.toString("latin1", start, end);
+    if (this.changedKeys.has(name)) return;
+    this.changedKeys.add(name);
+    this.changedKeyCount += weightOf(name);
+    this.hasOverflowed = this.changedKeyCount > changedKeysMax;
+  }
+
+  private unmark(name: string): void {
+    if (this.changedKeys.delete(name)) this.changedKeyCount -= weightOf(name);
   }
 
   allChanged(): void {
@@ -86,20 +103,15 @@ export class SlotCopies implements ChangeObserver {
     return Math.max(foundCount, Math.floor(estimate));
   }
 
-  /** The number of keys that must be read again. Their names are held in memory. */
-  get changedKeyCount(): number {
-    return this.changedKeys.size;
-  }
-
   /** The work left for `nextChanged`, as a number of keys. 0 means that the copy is up to date. */
   get changes(): number {
-    const elements = this.queue.length + this.values.remaining;
-    return this.changedKeys.size + Math.ceil(elements / elementsPerKey);
+    const bytes = this.queue.bytes + this.values.remainingBytes;
+    return this.changedKeyCount + Math.ceil(bytes / bytesPerKey);
   }
 
-  /** The part of `changes` that keeps the scan from advancing: queued edits of large values. */
+  /** The part of `changes` that cannot wait for the end of the scan: edits of large values. */
   get blockingChanges(): number {
-    return this.queue.hasRoom ? 0 : Math.floor(this.queue.length / elementsPerKey);
+    return this.queue.hasRoom ? 0 : Math.floor(this.queue.bytes / bytesPerKey);
   }
 
   /**
@@ -108,10 +120,14 @@ export class SlotCopies implements ChangeObserver {
    */
   async next(): Promise<MovedKey[] | null> {
     if (this.isScanned) return null;
+    // Otherwise, edits could refill the queue before every part, and the scan would never advance.
+    let needsRoom = !this.deletes;
     return this.part(async () => {
       if (this.found.length === 0 && this.cursor < cursorEnd) await this.findKeys();
+      if (needsRoom) this.queue.makeRoom();
+      needsRoom = false;
       const hasMore = this.readSlice((db) => {
-        if (this.values.copyMore(db)) return true;
+        if (this.values.copyMore(db, true)) return true;
         const key = this.found.pop();
         if (key !== undefined) this.read(db, key);
         return key !== undefined;
@@ -137,7 +153,7 @@ export class SlotCopies implements ChangeObserver {
       const name = names.next().value;
       if (name === undefined) return this.values.copyMore(db);
       const key = Buffer.from(name, "latin1");
-      if (this.isAhead(key)) this.changedKeys.delete(name);
+      if (this.isAhead(key)) this.unmark(name);
       else this.read(db, key);
       return true;
     };
@@ -153,7 +169,7 @@ export class SlotCopies implements ChangeObserver {
   }
 
   private read(db: Database, key: Buffer): void {
-    this.changedKeys.delete(key.toString("latin1"));
+    this.unmark(key.toString("latin1"));
     if (this.deletes) this.values.delete(key);
     else this.values.read(db, key);
   }
@@ -175,7 +191,8 @@ export class SlotCopies implements ChangeObserver {
    * @returns false if `step` did, because nothing is left.
    */
   private readSlice(step: (db: Database) => boolean): boolean {
-    const { queue, changes: before } = this;
+    const { queue, values, changes: before } = this;
+    const { begunBytes } = values;
     const { engine, state, node } = this.deps;
     // The store of a former leader may be closed.
     state.requireLeader();
@@ -195,7 +212,8 @@ export class SlotCopies implements ChangeObserver {
     });
     engine.read(slice, 0, new Args(), discardReply);
     if (failure !== null) throw failure;
-    this.copiedChanges += before - this.changes;
+    // The size of a large value is known only when it is read, but it was a write that added it.
+    this.copiedChanges += before - this.changes + (values.begunBytes - begunBytes) / bytesPerKey;
     return hasMore;
   }
 }

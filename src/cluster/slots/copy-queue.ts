@@ -16,32 +16,42 @@ interface KeyEdit {
   readonly edit: Edit;
 }
 
-type Item = MovedKey | KeyEdit;
+interface WholeKey extends MovedKey {
+  /** The size of a document that the target has to rewrite for this item. */
+  readonly rewrittenBytes?: number;
+}
+
+type Item = WholeKey | KeyEdit;
 
 /** A single item may exceed this limit. */
 const partBytesMax = 512 << 10;
 /** The memory overhead of an item. It also limits a part to 2,048 items. */
-const itemBytes = 256;
+export const itemBytes = 256;
 /** An item must fit into one of the target's log entries. */
 const itemBytesMax = 63 << 20;
+/** The cost of rewriting a byte on the target, relative to that of sending one. */
+const rewriteShare = 1 / 4;
 
 function sizeOf(item: Item): number {
   if ("edit" in item) return itemBytes + item.edit.name.length + item.edit.value.length;
-  return itemBytes + item.key.length + item.payload.length;
+  const work = Math.min(partBytesMax, Math.floor((item.rewrittenBytes ?? 0) * rewriteShare));
+  return itemBytes + item.key.length + item.payload.length + work;
 }
 
 export class CopyQueue {
   /** The approximate memory used by all items. */
   bytes = 0;
   private readonly items = new Queue<Item>();
-
-  get length(): number {
-    return this.items.length;
-  }
+  private bytesMax = partBytesMax;
 
   /** False once the queued items fill a whole part. */
   get hasRoom(): boolean {
-    return this.bytes < partBytesMax;
+    return this.bytes < this.bytesMax;
+  }
+
+  /** Makes room for half a part, however full the queue is, until the next part is taken. */
+  makeRoom(): void {
+    this.bytesMax = Math.max(partBytesMax, this.bytes + partBytesMax / 2);
   }
 
   push(item: Item): void {
@@ -53,10 +63,11 @@ export class CopyQueue {
   takePart(): MovedKey[] {
     const part: MovedKey[] = [];
     const items = this.takeItems();
+    this.bytesMax = partBytesMax;
     let edits: Edit[] = [];
     for (const [n, item] of items.entries()) {
       if (!("edit" in item)) {
-        part.push(item);
+        part.push({ key: item.key, expireAt: item.expireAt, payload: item.payload });
         continue;
       }
       const { key, type, edit } = item;
@@ -76,12 +87,14 @@ export class CopyQueue {
       const size = sizeOf(item);
       if (size > itemBytesMax)
         throw new StrongroomError("SLOTS_VALUE_TOO_LARGE", `in slot ${slotOf(item.key)}`);
+      // Consecutive edits share the name of their key.
+      if ("edit" in item && item.key !== taken.at(-1)?.key && bytes > 0) bytes += item.key.length;
       if (bytes > 0 && bytes + size > partBytesMax) break;
       this.items.shift();
       taken.push(item);
       bytes += size;
+      this.bytes -= size;
     }
-    this.bytes -= bytes;
     return taken;
   }
 }

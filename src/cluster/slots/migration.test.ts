@@ -255,7 +255,7 @@ test.for([
   await using groups = await twoGroups(async (name, deliver) => {
     const isCopying = leader.migrations.copies?.scannedShare === 1;
     if (isCopying && written++ < bursts) await leader.run("mset", ...pairs);
-    if (name === "slots.write") await pause(12_000);
+    if (name === "slots.write") await pause(bursts === 1 ? 12_000 : 31_000);
     return deliver();
   });
   const leader: Member = groups.leader;
@@ -345,4 +345,97 @@ test("slots: nothing is copied to a target whose index cannot hold the keys", as
   expect(await groups.target.leader?.run("dbsize")).toBe(":0\r\n");
   groups.target.tick();
   expect(await groups.migrate("0-4000")).toBe("2 ended 1 0-4000");
+});
+
+const elements = (length: number, bytes: number): string[] => Array(length).fill("v".repeat(bytes));
+
+/** A link on which each part takes `ms`, and `meanwhile` runs with the number of the part. */
+function linkWith(ms: number, meanwhile: (part: number) => unknown): Link {
+  let parts = 0;
+  return async (name, deliver) => {
+    if (name === "slots.write") await Promise.all([meanwhile(++parts), pause(ms)]);
+    return deliver();
+  };
+}
+
+test.for([
+  ["extends a list", () => ["rpush", "b", ...elements(30, 20_000)]],
+  ["overwrites a copied range", () => ["setrange", "b", "0", "w".repeat(600_000)]],
+  ["adds long strings", (part: number) => ["set", `{b}${part}`, "w".repeat(600_000)]],
+] as const)(
+  "large values: a migration ends although a client %s faster than the copy",
+  { tags: "slow" },
+  async ([, commandOf]) => {
+    let writes = 0;
+    const write = () => leader.run(...(commandOf(writes++) as [string]));
+    await using groups = await twoGroups(
+      linkWith(200, () => leader.held || writes > 40 || write()),
+    );
+    const leader: Member = groups.leader;
+    while (writes < 4) await write();
+    if (commandOf(0)[0] === "setrange") await leader.run("append", "b", "v".repeat(1_000_000));
+    expect(await groups.migrate()).toBe("1 ended 1 3300");
+    expect(writes).toBeLessThan(40);
+    for (const read of [["dbsize"], ["llen", "b"], ["strlen", "b"]] as [string][])
+      expect(await groups.target.leader?.run(...read)).toBe(await leader.run(...read));
+  },
+);
+
+test("large values: one that arrives after the scan may take any time", async () => {
+  await using groups = await twoGroups(async (name, deliver) => {
+    if (name === "slots.write") await pause(9000);
+    if (name === "slots.room") {
+      await leader.run("mset", ...pairsOf(300, "v"));
+      await leader.run("rename", "other", "b");
+    }
+    return deliver();
+  });
+  const leader: Member = groups.leader;
+  await leader.run("set", "b", "v");
+  for (let n = 0; n < 8; n++) await leader.run("rpush", "other", ...elements(25, 20_000));
+  expect(await groups.migrate()).toBe("1 ended 1 3300");
+  expect(await groups.target.leader?.run("llen", "b")).toBe(":200\r\n");
+});
+
+test("large values: a repeated handover does not copy them again", async () => {
+  let parts = 0;
+  let partsBefore = 0;
+  await using groups = await twoGroups(async (name, deliver) => {
+    if (name === "slots.write") parts++;
+    if (name === "slots.write" && leader.held && partsBefore === 0) {
+      partsBefore = parts;
+      await pause(3100);
+      await leader.run("rpush", "b", "last");
+    }
+    return deliver();
+  });
+  const leader: Member = groups.leader;
+  await leader.run("rpush", "b", ...elements(45, 20_000));
+  await leader.run("set", "{b}expiring", "v".repeat(70_000), "ex", "1000");
+  expect(await groups.migrate()).toBe("1 ended 1 3300");
+  expect([parts - partsBefore, await groups.target.leader?.run("llen", "b")]).toEqual([
+    1,
+    ":46\r\n",
+  ]);
+});
+
+test("slots: no changes accumulate while the target deletes an earlier copy", async () => {
+  await using groups = await twoGroups();
+  const { leader, target } = groups;
+  await target.leader?.node.engine.slots.change([{ name: "leftover", from: "", to: "3300" }]);
+  const outcome = groups.migrate();
+  await pause(500);
+  await leader.run("set", "b", "v");
+  const changes = leader.migrations.copies?.changes ?? 0;
+  target.tick();
+  expect([changes, await outcome]).toEqual([0, "1 ended 1 3300"]);
+  expect(await target.leader?.run("get", "b")).toBe("$1\r\nv\r\n");
+});
+
+test("slots: a copy survives a short lack of space in the target's etcd", async () => {
+  await using groups = await twoGroups(
+    linkWith(0, (part) => part < 5 && Promise.reject(new StrongroomError("LOG_ETCD_SPACE"))),
+  );
+  await groups.leader.run("set", "b", "v");
+  expect(await groups.migrate()).toBe("1 ended 1 3300");
 });

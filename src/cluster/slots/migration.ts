@@ -50,10 +50,10 @@ export interface MigrationDeps {
 const lastKeysMax = 200;
 /** Changed keys wait for the end of the scan unless there are more than this. */
 const waitingKeysMax = 200_000;
-/** Beyond this number, their names would use too much memory. */
-const changedKeysMax = 2_000_000;
-/** Recopying ends if the backlog has not shrunk by `lastKeysMax` within this time. */
+/** Recopying has stalled if the backlog has not shrunk within this time. */
 const stallMsMax = 30_000;
+/** It ends after this many stalls. A single write can cause one, by adding a huge value. */
+const stallsMax = 3;
 /** The maximum time for which clients are paused. */
 const holdMsMax = 3000;
 /** If this many pauses were too short for the last keys, the migration fails. */
@@ -91,7 +91,6 @@ class Migration {
 
   async run(): Promise<void> {
     const { copies, deps } = this;
-    await this.receive();
     let part = await copies.next();
     await this.target.requireRoom(copies.keyCountMin);
     for (; part !== null; part = await copies.next()) {
@@ -125,10 +124,14 @@ class Migration {
     let limit = copies.changes + keysMax / 4;
     let copied = copies.copiedChanges;
     let best = { changes: Number.POSITIVE_INFINITY, atMs: 0 };
+    let stalls = 0;
     for (let { changes } = copies; changes > keysMax; { changes } = copies) {
       const atMs = deps.clock.monotonicMs();
-      if (changes < best.changes - lastKeysMax) best = { changes, atMs };
-      if (atMs - best.atMs >= stallMsMax) return false;
+      if (changes < best.changes) best = { changes, atMs };
+      if (atMs - best.atMs >= stallMsMax) {
+        if (++stalls === stallsMax) return false;
+        best = { changes, atMs };
+      }
       await this.send(await copies.nextChanged());
       limit = Math.max(keysMax, limit - (copies.copiedChanges - copied) * (1 - refillShare));
       copied = copies.copiedChanges;
@@ -155,24 +158,10 @@ class Migration {
     while (copies.changes > keysMax && !signal.aborted) await this.send(await copies.nextChanged());
   }
 
-  /** The target first deletes any keys left over from earlier migrations. */
-  private async receive(): Promise<void> {
-    const { deps, migration, target } = this;
-    await waitUntil(deps, { pollMs: retryMs }, async () => {
-      const state = await target.state();
-      // The source's next leader may already have ended this migration.
-      if ((state.incoming(deps.source)?.number ?? 0) >= migration.number) throw undone();
-      if (state.rows.has(removedRow)) throw failed("the target was removed from the cluster");
-      const changes = steps.receiveSlots(state, deps.source, migration);
-      const isClean = !haveCommon(state.leftover, migration.slots);
-      return isClean && target.change(changes);
-    });
-  }
-
   private check(): void {
     this.deps.own.requireLeader();
     if (this.copies.isFlushed) throw failed("all keys were deleted during the migration");
-    if (this.copies.changedKeyCount > changedKeysMax) throw failed(tooFast);
+    if (this.copies.hasOverflowed) throw failed(tooFast);
   }
 
   private send(keys: readonly MovedKey[]): Promise<void> {
@@ -182,16 +171,15 @@ class Migration {
 
   /** @returns false if the pause was too short for the last keys, so the copy must continue. */
   private async handOver(): Promise<boolean> {
-    const { scheduler, clock } = this.deps;
+    const { scheduler } = this.deps;
     // Clients must not wait for an election in the target.
     await this.sender.applied;
-    const endMs = clock.monotonicMs() + holdMsMax;
     const release = this.deps.hold();
     let preparing = Promise.resolve(false);
     try {
       // An unresponsive group must not extend the client pause.
       const isReady = await withTimeout(scheduler, holdMsMax, (signal) => {
-        preparing = this.prepare(endMs, signal);
+        preparing = this.prepare(signal);
         return preparing;
       });
       if (isReady === true) {
@@ -211,7 +199,7 @@ class Migration {
    * Brings the target up to date while clients are paused.
    * @returns false if the pause has ended or an erasure has begun. The target then accepts more.
    */
-  private async prepare(endMs: number, signal: AbortSignal): Promise<boolean> {
+  private async prepare(signal: AbortSignal): Promise<boolean> {
     const { deps, copies, migration, sender } = this;
     // After this, the log contains every write that clients sent earlier.
     if (!(await deps.own.change(steps.confirmMigration(await deps.own.state(), migration))))
@@ -220,22 +208,22 @@ class Migration {
       await this.copyChanges(0, signal);
       await sender.applied;
       if (signal.aborted) return false;
-      if (copies.changes === 0) copies.values.end();
+      if (copies.changes === 0) copies.values.completeAll();
     } while (copies.changes > 0);
-    await this.awaitExpiries(endMs);
+    await this.awaitExpiries(signal);
     if (signal.aborted || deps.isErasing()) return false;
     if (!(await sender.complete())) throw undone();
     return true;
   }
 
   /** A copied key that has expired here must not reappear because the target's clock is behind. */
-  private async awaitExpiries(endMs: number): Promise<void> {
-    const { own, scheduler, clock } = this.deps;
+  private async awaitExpiries(signal: AbortSignal): Promise<void> {
+    const { own, scheduler } = this.deps;
     const nowMs = await own.nowMs();
-    while (this.copies.values.firstExpiryMs <= nowMs) {
+    while (this.copies.values.firstExpiryMs <= nowMs && !signal.aborted) {
       const behindMs = nowMs - (await this.target.nowMs());
       if (behindMs <= 0) return;
-      if (clock.monotonicMs() + behindMs > endMs)
+      if (behindMs >= holdMsMax)
         throw failed(`the clock of group ${this.migration.target} is ${behindMs} ms behind`);
       await scheduler.delay(behindMs);
     }
@@ -249,7 +237,8 @@ class Migration {
       if (state.outgoing?.number !== migration.number || state.outgoing.state !== "copying")
         throw undone();
       // Nothing may run between this check and the proposal.
-      if (copies.changes > 0 || copies.isFlushed) throw failed("a key changed during the handover");
+      this.check();
+      if (copies.changes > 0) throw failed("a key changed during the handover");
       if (deps.isErasing()) throw failed("an erasure started during the handover");
       if (await deps.own.change(steps.giveSlots(state, migration))) return;
     }
@@ -293,16 +282,34 @@ export async function runMigration(
   deps: MigrationDeps,
   migration: OutgoingMigration,
 ): Promise<void> {
-  const copies = deps.watch(migration.slots);
+  let copies: SlotCopies | null = null;
   try {
+    // This can take hours, in which the changed keys must not accumulate.
+    await awaitTarget(deps, migration);
+    copies = deps.watch(migration.slots);
     await new Migration(deps, migration, copies).run();
   } catch (error) {
     if (!isStrongroomError(error)) throw error;
     await undo(deps.own, migration.number, error.message);
   } finally {
-    deps.unwatch(copies);
+    if (copies !== null) deps.unwatch(copies);
   }
   await finishMigration(deps);
+}
+
+/** Resolves once the target accepts keys. It first deletes those left over from earlier copies. */
+async function awaitTarget(deps: MigrationDeps, migration: OutgoingMigration): Promise<void> {
+  const target = deps.group(migration.target);
+  await waitUntil(deps, { pollMs: retryMs }, async () => {
+    deps.own.requireLeader();
+    const state = await target.state();
+    // The source's next leader may already have ended this migration.
+    if ((state.incoming(deps.source)?.number ?? 0) >= migration.number) throw undone();
+    if (state.rows.has(removedRow)) throw failed("the target was removed from the cluster");
+    const changes = steps.receiveSlots(state, deps.source, migration);
+    const isClean = !haveCommon(state.leftover, migration.slots);
+    return isClean && target.change(changes);
+  });
 }
 
 /** Rolls back a migration, unless its slots have already been handed over. */

@@ -7,8 +7,7 @@
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
-import { type RetryPolicy, type RetryPorts, retry } from "../../base/retry.ts";
-import { failoverErrors } from "../../replica/api/peers.ts";
+import { isRetryable, type RetryPolicy, type RetryPorts, retry } from "../../base/retry.ts";
 import type { MovedKey } from "../../state/commands/server/moved-keys.ts";
 import {
   type IncomingMigration,
@@ -18,7 +17,7 @@ import {
 import { completeMigration } from "../../state/keyspace/slots/steps.ts";
 import type { GroupSide } from "./group-side.ts";
 
-/** How long the target may be without a leader. */
+/** How long the target may be without a leader, or refuse writes. */
 const outageMsMax = 30_000;
 const retryMs = 100;
 
@@ -74,7 +73,9 @@ export class PartSender {
     const policy: RetryPolicy = {
       backoff: retryMs,
       retryIf: (error, { failingMs }) =>
-        failingMs < outageMsMax && isStrongroomError(error, ...failoverErrors),
+        failingMs < outageMsMax &&
+        isRetryable(error) &&
+        !isStrongroomError(error, "SLOTS_MOVE_FAILED"),
       onRetry: check,
     };
     await retry(this.deps, policy, async () => {

@@ -23,7 +23,7 @@ const leaderWaitMs = 5000;
 const retryMs = 50;
 
 /** The errors that an idempotent call can fail with during a failover. */
-export const failoverErrors = [
+const failoverErrors = [
   "CLUSTER_NO_LEADER",
   "NODE_NOT_LEADER",
   "NODE_STOPPING",
