@@ -10,18 +10,11 @@ import { withTimeout } from "../base/timeout.ts";
 import { firstGeneration } from "../control/document.ts";
 import type { Encryption } from "../control/guards.ts";
 import { addMemberFileJob } from "../key-management/member-files.ts";
-import type { NodeStatus } from "../replica/api/api.ts";
 import { type ClusterRole, type LeaderReach, noClusterRole } from "../replica/api/cluster-role.ts";
 import { isShortage } from "../replica/prepare/shared-space.ts";
 import type { Replica } from "../replica/replica.ts";
-import { statusCall } from "../replica/status.ts";
 import { listChanges, readGroupList } from "../state/keyspace/slots/group-list.ts";
-import {
-  type ClusterLog,
-  type ClusterRoot,
-  liveOthers,
-  type Member,
-} from "../storage/log/cluster-log.ts";
+import type { ClusterLog, ClusterRoot } from "../storage/log/cluster-log.ts";
 import { addEntryRepairJob } from "./entry-repair.ts";
 import { addUsersCheck } from "./group-users.ts";
 import { Introductions } from "./introductions.ts";
@@ -29,12 +22,13 @@ import { checkMs, KeyringPublisher } from "./keyring.ts";
 import { LeaderContact } from "./leader-contact.ts";
 import { Leadership } from "./leadership.ts";
 import { NodeMachines } from "./machines/machines.ts";
+import { acceptsWrites, peersOf, statusAt } from "./peer-status.ts";
 import { isDeparture } from "./recovery/leave-log.ts";
 import { type GroupCalls, groupCallsOf, RemoteSide, slotCalls } from "./slots/group-calls.ts";
 import { SlotMigrations } from "./slots/slot-migrations.ts";
 import { LeaderSpread } from "./spread-leaders.ts";
 import { finalRefusals, StorageRegistration } from "./storage-registration.ts";
-import { addStoreRepairJob } from "./store-repair.ts";
+import { addStoreRepairJob, type StoreReplacement } from "./store-repair.ts";
 import type { ClusterTrust } from "./trust.ts";
 import { behindEntriesMax, UnreachedLeader } from "./unreached-leader.ts";
 
@@ -303,14 +297,8 @@ export class Membership implements ClusterRole {
   }
 
   private async othersWrite(): Promise<boolean> {
-    const others = liveOthers(this.log).filter(({ nodeId }) => nodeId !== this.log.self.nodeId);
-    return (await Promise.all(others.map((member) => this.writerStatus(member)))).some(Boolean);
-  }
-
-  /** The status of a node that would accept writes as the leader, or null for any other node. */
-  private async writerStatus(member: Member): Promise<NodeStatus | null> {
-    const status = await this.replica.node.peers.atNode(member, statusCall).catch(() => null);
-    return status?.state === "serving" && status.writesRefused === undefined ? status : null;
+    const peers = await peersOf(this.replica.node, this.log);
+    return peers.some(({ status }) => acceptsWrites(status));
   }
 
   /**
@@ -324,8 +312,8 @@ export class Membership implements ClusterRole {
     const to = this.spread.successor(groups.all, groups.own, node.clock.monotonicMs());
     if (to === null || !this.leadership.serves || this.slotMigrations?.isBusy === true) return;
     const appliedMin = machine.appliedIndex - behindEntriesMax;
-    const status = await this.writerStatus(to);
-    if ((status?.scrub?.corruptedSegments ?? 0) > 0) return;
+    const status = await statusAt(node, to);
+    if (!acceptsWrites(status) || (status?.scrub?.corruptedSegments ?? 0) > 0) return;
     // A named successor takes over immediately, even if it cannot answer queries yet.
     if (status !== null && status.appliedIndex >= appliedMin && status.rebuildsSearch !== true)
       await this.leadership.resign(to.incarnation);
@@ -408,13 +396,13 @@ export class Membership implements ClusterRole {
   }
 
   /** Sets the callback that reopens the replica when the node has to stop following the log. */
-  reopenWith(rejoin: () => Promise<void>): void {
+  reopenWith(replacement: StoreReplacement, rejoin: () => Promise<void>): void {
     const { replica, log, leadership } = this;
     // A halt may occur while a repair is closing the replica.
     let rejoining: Promise<void> | null = null;
     this.rejoin = () => (rejoining ??= rejoin());
     void leadership.ended.then(() => (this.mustReopen ? this.reopen() : null));
-    addStoreRepairJob(replica, log, (successor) => leadership.resign(successor));
+    addStoreRepairJob(replica, log, replacement, (successor) => leadership.resign(successor));
   }
 
   async reopen(): Promise<void> {

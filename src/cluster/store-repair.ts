@@ -9,15 +9,14 @@
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { exponentialBackoff } from "../base/retry.ts";
 import { waitUntil } from "../base/wait-until.ts";
-import type { NodeStatus } from "../replica/api/api.ts";
 import { definePeerCall } from "../replica/api/peer-call.ts";
 import { neverScrubbed } from "../replica/api/scrub-file.ts";
 import type { NodeSystem } from "../replica/node-context.ts";
 import type { Replica } from "../replica/replica.ts";
 import { reportCorruption, type Verdict } from "../replica/scrubber.ts";
-import { statusCall } from "../replica/status.ts";
-import { type ClusterLog, liveOthers, type Member } from "../storage/log/cluster-log.ts";
+import type { ClusterLog, Member } from "../storage/log/cluster-log.ts";
 import { checksumCodes } from "../storage/store/segments/worker/read-errors.ts";
+import { acceptsWrites, type Peer, peersOf } from "./peer-status.ts";
 import type { Senders } from "./snapshot/fetch.ts";
 import { ReceivedFiles } from "./snapshot/files.ts";
 
@@ -96,36 +95,15 @@ function limitOf({ clock, scrubFile }: NodeSystem): StrongroomError | null {
   return new StrongroomError("STORE_REPAIR_LIMIT", detail);
 }
 
-/** A live member and its status, which is null if it does not respond. */
-interface Peer {
-  readonly member: Member;
-  readonly status: NodeStatus | null;
-}
-
-/** The other live members. The leader comes last, because it is the busiest. */
-function peersOf({ peers }: NodeSystem, log: ClusterLog): Promise<Peer[]> {
-  const isLeader = (one: Member): number => Number(one.nodeId === log.leader?.nodeId);
-  const others = liveOthers(log).filter(({ nodeId }) => nodeId !== log.self.nodeId);
-  others.sort((one, other) => isLeader(one) - isLeader(other));
-  const ask = async (member: Member): Promise<Peer> => {
-    const status = await peers.atNode(member, statusCall).catch((error) => {
-      if (!isStrongroomError(error)) throw error;
-      return null;
-    });
-    return { member, status };
-  };
-  return Promise.all(others.map(ask));
-}
-
 /**
  * Hazard: two members that replace their stores at once leave only one copy of the data. A node
  * that may be receiving a copy therefore goes first, and so does a corrupted one with a lower id.
  * @throws STORE_REPAIR_LIMIT, STORE_REPAIR_WAITS.
  */
-async function requireTurn(node: NodeSystem, log: ClusterLog): Promise<void> {
+function requireTurn(node: NodeSystem, log: ClusterLog, peers: readonly Peer[]): void {
   const limit = limitOf(node);
   if (limit !== null) throw limit;
-  for (const { member, status } of await peersOf(node, log)) {
+  for (const { member, status } of peers) {
     const isCorrupted = (status?.scrub?.corruptedSegments ?? 0) > 0;
     const hasJoined = status?.state === "serving" && !status.cluster?.cutOff;
     if (hasJoined && !(isCorrupted && member.nodeId < log.self.nodeId)) continue;
@@ -138,30 +116,30 @@ async function requireTurn(node: NodeSystem, log: ClusterLog): Promise<void> {
 export function addStoreRepairJob(
   replica: Replica,
   log: ClusterLog,
+  replacement: StoreReplacement,
   resign: (successor: string) => Promise<void>,
 ): void {
   const { scrubber, state, jobs, node } = replica;
-  const { attempts } = node.scrubFile;
   // A halted node has its own ways back: see `entry-repair.ts`.
   const isNeeded = (): boolean => scrubber.isCorrupted && state.fault === null;
-  const isDue = (): boolean => isNeeded() && node.clock.monotonicMs() >= attempts.nextMs;
+  const isDue = (): boolean => isNeeded() && replacement.mayBeginRepair;
   const options = { isDue, everyMs: 1000, alarm: "store-repair-waits" };
   jobs.whileServing("store-repair", options, async (signal) => {
     const isOver = (): boolean => signal.aborted || !isNeeded();
+    const peers = await peersOf(node, log);
     // A leader hands over even if it is not its turn, so that clients can read every key.
-    if (!log.leads) await requireTurn(node, log);
-    const canLead = ({ status }: Peer): boolean => status !== null && !status.writesRefused;
-    const fit = (await peersOf(node, log)).filter((peer) => !log.leads || canLead(peer));
+    if (!log.leads) requireTurn(node, log, peers);
+    const fit = peers.filter(({ status }) => !log.leads || acceptsWrites(status));
     const members = fit.map(({ member }) => member);
     const source = await firstIntact(node, members, isOver);
     if (isOver()) return;
     if (source instanceof StrongroomError) throw source;
     await resign(source.incarnation);
-    await requireTurn(node, log);
+    // Another member may have begun its repair during the verification.
+    requireTurn(node, log, await peersOf(node, log));
     if (isOver()) return;
     node.alarm("store-repairing", `node ${source.nodeId} has verified its store`);
-    scrubber.repairFrom = source.nodeId;
-    attempts.nextMs = node.clock.monotonicMs() + attemptBackoff(++attempts.count);
+    replacement.beginRepair(source.nodeId);
     await replica.clusterRole.reopen();
   });
 }
@@ -171,19 +149,32 @@ export class StoreReplacement {
   /** The reason why the store does not open. An empty one stands in for it until it is replaced. */
   corruption: StrongroomError | null = null;
   /** True from the decision to repair the store until the new one is complete, or it is kept. */
-  isRepair: boolean;
+  isRepair = false;
   private readonly system: NodeSystem;
   /** The node that has verified its store for the repair job, until a copy has been tried. */
-  private verified: string | null;
+  private verified: string | null = null;
   private catchUpUntilMs: number | null = null;
   private failedOpenings = 0;
   private hadData = false;
+  /** The repairs that have not finished, and the monotonic time of the next one. */
+  private attempts = { count: 0, nextMs: 0 };
 
-  /** @param verified - See `Scrubber.repairFrom`. */
-  constructor(system: NodeSystem, verified: string | null) {
+  constructor(system: NodeSystem) {
     this.system = system;
-    this.verified = verified;
-    this.isRepair = verified !== null;
+  }
+
+  get mayBeginRepair(): boolean {
+    return this.system.clock.monotonicMs() >= this.attempts.nextMs;
+  }
+
+  /** Makes the next opening of the group copy the store of this node, which has verified it. */
+  beginRepair(nodeId: string): void {
+    const count = this.attempts.count + 1;
+    this.attempts = { count, nextMs: this.system.clock.monotonicMs() + attemptBackoff(count) };
+    this.verified = nodeId;
+    this.isRepair = true;
+    this.catchUpUntilMs = null;
+    this.failedOpenings = 0;
   }
 
   /**
@@ -253,7 +244,7 @@ export class StoreReplacement {
     await scrubFile.save({ ...neverScrubbed, corrupted, repairedMs });
     if (!this.isRepair) return;
     this.isRepair = false;
-    scrubFile.attempts.count = scrubFile.attempts.nextMs = 0;
+    this.attempts = { count: 0, nextMs: 0 };
     audit.note({ event: "node", what: "repair" });
     alarm("store-repaired", "the store was replaced by a verified copy");
   }

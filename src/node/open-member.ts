@@ -62,6 +62,7 @@ export interface Joined {
 
 export class MemberOpening {
   readonly view: MemberView;
+  readonly replacement: StoreReplacement;
   /** Called with each replica that has to wait, or that is about to follow the log. */
   onGroup: (replica: Replica) => void = () => {};
   private readonly system: NodeSystem;
@@ -78,14 +79,13 @@ export class MemberOpening {
   private readonly received: ReceivedFiles;
   /** True once the node has joined. From then on, only a leader compares itself with the backup. */
   private hasJoined = false;
-  private replacement: StoreReplacement;
 
   constructor(system: NodeSystem, trust: ClusterTrust, closers: Close[]) {
     const { cluster } = system;
     assert(cluster !== null);
     this.system = system;
     this.received = new ReceivedFiles(system, system.options.dataDir);
-    this.replacement = new StoreReplacement(system, null);
+    this.replacement = new StoreReplacement(system);
     this.trust = trust;
     this.closers = closers;
     closers.push(() => trust.close());
@@ -114,11 +114,6 @@ export class MemberOpening {
     const former = this.view.service?.replica;
     // The group that this call replaces may have failed at an entry that other nodes have applied.
     let copyFrom = former?.entryGuard.copyFrom ?? 0;
-    // An attempt that has failed with an error leaves its repair to the next one.
-    if (former?.scrubber.repairFrom != null) {
-      this.replacement = new StoreReplacement(system, former.scrubber.repairFrom);
-      former.scrubber.repairFrom = null;
-    }
     for (;;) {
       await closeAll(this.closers.splice(this.kept));
       removeLeftovers(system, receivedName);

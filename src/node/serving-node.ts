@@ -171,7 +171,8 @@ export class ServingNode implements StrongroomNode {
 
   private serve(group: Replica, membership: Membership | null): void {
     this.closers.push(beginServing(group, membership));
-    membership?.reopenWith(() => {
+    if (this.member === null) return;
+    membership?.reopenWith(this.member.opening.replacement, () => {
       this.rejoining = this.rejoin();
       return this.rejoining;
     });

@@ -98,8 +98,6 @@ export function reportCorruption(node: NodeSystem, error: StrongroomError): void
 }
 
 export class Scrubber {
-  /** The id of the node whose verified store replaces this one when the group is reopened. */
-  repairFrom: string | null = null;
   private readonly parts: ScrubberParts;
   private readonly passJob: Job;
   private readonly intervalMs: number;

@@ -2,7 +2,7 @@
 // exactly when they expire or on request, and an erasure succeeds only once the backup lists it.
 // Method: nodes with an in-memory destination, and clocks that the tests advance.
 // @module-tag virtual-time
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import {
   backupOf,
   caughtUp,
@@ -14,7 +14,7 @@ import { decodeKeyObject, encodeKeyObject } from "../../formats/backup/key.ts";
 import { objectName } from "../../formats/backup/names.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
-import { until } from "../../platform/testing/wait.ts";
+import { pause, until } from "../../platform/testing/wait.ts";
 import {
   certified,
   erase,
@@ -52,6 +52,21 @@ test("backup: the certificate waits until the older backups have expired", async
   await backupOf(node).takeBase();
   const after = await examineOnly(objects.objects);
   expect([after.text.includes("secret"), after.base?.erasures]).toEqual([false, []]);
+});
+
+test("backup: a clock that is refused does not make the older backups expire", async () => {
+  const { objects, shift, clock, node } = await begin();
+  const { oldestMs } = statusOf(node);
+  const id = await erase(node, "t:");
+  await untilState(node, id, "expiring");
+  const right = clock.nowMs();
+  const wrong = vi.spyOn(clock, "nowMs").mockReturnValue(right + 400 * 1440 * minuteMs);
+  await pause(10_000);
+  expect(statusOf(node).oldestMs).toBe(oldestMs);
+  expect((await examineOnly(objects.objects)).text).toContain("secret");
+  wrong.mockRestore();
+  shift.ms += 30 * minuteMs;
+  await certified(node, id);
 });
 
 test("backup: --now deletes the older backups, but not before the new base is whole", async () => {

@@ -55,8 +55,6 @@ function decode(text: string): ScrubRecord | null {
 }
 
 export class ScrubFile {
-  /** The unfinished repairs of this process, and the monotonic time of the next. Not saved. */
-  readonly attempts = { count: 0, nextMs: 0 };
   private current = neverScrubbed;
   private isDirty = false;
   /** Null if the record is kept only in memory. */

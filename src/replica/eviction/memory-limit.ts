@@ -10,6 +10,7 @@ import type { Clock, Scheduler } from "../../base/ports.ts";
 import { evictCode } from "../../formats/codec/batch.ts";
 import type { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
+import type { Spent } from "../../state/keyspace/budget.ts";
 import type { StateMachine } from "../../state/machine/machine.ts";
 import type { IndexUsage } from "../api/engine-api.ts";
 import type { Proposer } from "../propose/proposer.ts";
@@ -52,8 +53,6 @@ const deadShareMax = 0.05;
  * exceed the free space.
  */
 const stuckMs = 3000;
-
-type Spent = { units: number };
 
 /** See `IndexBudget`. */
 interface IndexRoom extends IndexUsage {

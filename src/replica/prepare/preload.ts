@@ -40,7 +40,14 @@ import { type CommandContext, type CommandSpec, isWrite } from "../../state/comm
 import { payForArguments } from "../../state/commands/dispatch.ts";
 import { transactionRefused } from "../../state/commands/errors.ts";
 import type { CommandRenames } from "../../state/commands/renames.ts";
-import { Budget, budgetMax, bytePrice, OverBudget, price } from "../../state/keyspace/budget.ts";
+import {
+  Budget,
+  budgetMax,
+  bytePrice,
+  OverBudget,
+  price,
+  type Spent,
+} from "../../state/keyspace/budget.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import { DryRunKeyspace } from "../../state/keyspace/dry-run/database.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
@@ -93,11 +100,6 @@ interface PendingWrites extends PendingMarks {
   readonly changeEstimate: ChangeEstimate;
   /** Adds to the estimate, but first starts a new batch if the open one would become too large. */
   expect(bytes: number, units: number): void;
-}
-
-/** The work of several dry runs that share one budget. */
-interface Spent {
-  units: number;
 }
 
 export class WritePreloader {

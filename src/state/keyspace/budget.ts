@@ -453,3 +453,8 @@ export class ValueSize {
     return size;
   }
 }
+
+/** The work of several dry runs that share one budget. */
+export interface Spent {
+  units: number;
+}
