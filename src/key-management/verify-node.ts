@@ -20,6 +20,8 @@ import {
   readEntryHeader,
 } from "../formats/codec/log-entry.ts";
 import type { Replica } from "../replica/replica.ts";
+import { agreedCopy } from "../storage/log/agreed-copy.ts";
+import type { LogEntry } from "../storage/log/log.ts";
 import { retainedEntries } from "./retained-entries.ts";
 
 interface VerifyFinding {
@@ -163,16 +165,13 @@ class Verification {
     this.applied = { index: this.replica.machine.appliedIndex, digest: control.logDigest };
     let read = 0;
     let next = log.first as number;
+    let before: LogEntry | null = null;
     try {
       for await (const { index, entry } of retainedEntries(this.replica)) {
-        if (index !== next) this.logDigest = null;
+        if (index !== next) this.logDigest = before = null;
         next = index + 1;
         read += entry.length;
-        try {
-          this.entry(index, entry);
-        } catch (error) {
-          this.found(`log entry ${index}`, error);
-        }
+        before = await this.entryOrCopy({ index, entry }, before);
         if (read < sliceBytes) continue;
         yield read;
         read = 0;
@@ -181,6 +180,41 @@ class Verification {
       this.found(`log at entry ${next}`, error);
     }
     yield read;
+  }
+
+  /**
+   * Verifies an entry, from another member of etcd if necessary. A flipped bit in the entry before
+   * it may show only now, as a wrong digest.
+   * @returns the entry that was used, or null if it has no copies.
+   */
+  private async entryOrCopy(read: LogEntry, before: LogEntry | null): Promise<LogEntry | null> {
+    const { node, control } = this.replica;
+    const { logDigest } = this;
+    const { index } = read;
+    let { entry } = read;
+    try {
+      try {
+        this.entry(index, entry);
+      } catch (error) {
+        if (node.cluster === null) throw error;
+        const earlier = before && logDigestOf(await this.reread(before), control.deps.sha256);
+        entry = await this.reread(read);
+        this.logDigest = earlier ?? logDigest;
+        this.entry(index, entry);
+      }
+    } catch (error) {
+      this.found(`log entry ${index}`, error);
+    }
+    return node.cluster === null ? null : { index, entry: Buffer.from(entry) };
+  }
+
+  /** @throws LOG_TRUNCATED. */
+  private async reread(read: LogEntry): Promise<Buffer> {
+    const { log, node } = this.replica;
+    const copy = await agreedCopy(log, read);
+    if (typeof copy === "string") return read.entry;
+    node.alarm("log-entry-corrupted", `entry ${read.index}; the copy at ${copy.server} is intact`);
+    return copy.entry;
   }
 
   private entry(index: number, entry: Buffer): void {

@@ -26,6 +26,7 @@ import type {
 } from "../../replica/api/recovery-api.ts";
 import type { NodeContext } from "../../replica/node-context.ts";
 import { statusCall } from "../../replica/status.ts";
+import { agreedCopy } from "../../storage/log/agreed-copy.ts";
 import type { GroupDirectory } from "../../storage/log/cluster-directory.ts";
 import type { ClusterLog, Member } from "../../storage/log/cluster-log.ts";
 import type { LogCondition, LogRecovery } from "../../storage/log/cluster-recovery.ts";
@@ -321,8 +322,12 @@ async function endOf(log: ClusterLog): Promise<Position | null> {
   const last: LogIndex = log.last;
   if (last < log.first) return positionAt(0, 0n);
   try {
-    for await (const { entry } of log.follow(last, last))
+    for await (const read of log.follow(last, last)) {
+      // A flipped bit in the header would look like a write that no node has.
+      const copy = await agreedCopy(log, read);
+      const { entry } = typeof copy === "string" ? read : copy;
       return positionAt(last, entryHeaderIn(entry)?.session ?? 0n);
+    }
   } catch (error) {
     if (!isStrongroomError(error, "LOG_TRUNCATED", "LOG_CLOSED")) throw error;
   }

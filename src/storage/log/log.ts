@@ -15,6 +15,8 @@ export interface LogEntry {
   readonly index: LogIndex;
   /** Valid until the next step of the iteration. The caller may change it. */
   readonly entry: Buffer;
+  /** True if one server of a shared log has read it from its files, which have no checksums. */
+  readonly isStored?: boolean;
 }
 
 /** An entry as one server of a shared log has stored it. */

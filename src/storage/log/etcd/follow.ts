@@ -53,6 +53,7 @@ const pageKeysMax = 2000;
 
 interface Delivered extends Held {
   readonly entry: Buffer;
+  readonly isStored?: boolean;
 }
 
 export class Follower {
@@ -80,9 +81,9 @@ export class Follower {
         to === undefined
           ? this.untilLeading(reader)
           : this.read(from, Math.min(to, this.deps.tail.last));
-      for await (const { index, revision, entry } of entries) {
+      for await (const { index, revision, entry, isStored = false } of entries) {
         this.deps.tail.held = { index, revision };
-        yield { index: index as LogIndex, entry };
+        yield { index: index as LogIndex, entry, isStored };
         reader.next = index + 1;
       }
     } finally {
@@ -161,7 +162,7 @@ export class Follower {
       for (const { key, value, modRevision } of page) {
         if (indexIn(key) !== next) throw new StrongroomError("LOG_TRUNCATED", `entry ${next}`);
         bytes += value.length;
-        yield await this.deliver(next, modRevision, value);
+        yield { ...(await this.deliver(next, modRevision, value)), isStored: true };
         next++;
       }
       const wanted = pageBytes >> this.timeout.doublings;

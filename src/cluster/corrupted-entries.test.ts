@@ -1,0 +1,95 @@
+// Goal: a flipped bit in one member of etcd changes no data, and misleads no operator's command.
+// Method: whole nodes, whose log returns one entry with a flipped bit, and has three copies of it.
+// @module-tag virtual-time
+import { expect, onTestFinished, test } from "vitest";
+import { eventsOf } from "../backup/write/testing/rig.ts";
+import type { ClusterRoot } from "../storage/log/cluster-log.ts";
+import { recover, TestCluster } from "./testing/nodes.ts";
+
+class DecayingCluster extends TestCluster {
+  /** The corrupted entry, and the byte in it. A negative offset counts from its end. */
+  flip = { index: 0, offset: -1 };
+  /** The members that answer. Only the first one is corrupted, and all ordinary reads use it. */
+  servers = ["bad", "good", "also good"];
+
+  private storedAt(server: string, index: number): Buffer {
+    const entry = Buffer.from(this.group.entries[index - this.group.first]);
+    if (server === "bad" && index === this.flip.index) entry.subarray(this.flip.offset)[0] ^= 1;
+    return entry;
+  }
+
+  protected override connect(nodeId: string): ClusterRoot {
+    const root = super.connect(nodeId);
+    const openLog = root.openLog.bind(root);
+    const storedAt = this.storedAt.bind(this);
+    const { servers } = this;
+    root.openLog = async (...all) => {
+      const log = await openLog(...all);
+      const follow = log.follow.bind(log);
+      log.follow = async function* (from, to) {
+        for await (const { index } of follow(from, to))
+          yield { index, entry: storedAt("bad", index), isStored: true };
+      };
+      log.truncate = async () => {};
+      log.copiesOf = async function* (index) {
+        for (const server of servers) yield { server, entry: storedAt(server, index) };
+      };
+      return log;
+    };
+    return root;
+  }
+}
+
+/** The corrupted entry sets "k", and `later` entries follow it. */
+async function decayed(encryption: "on" | "off", later: number) {
+  const cluster = new DecayingCluster();
+  const open = async (name: string) => {
+    const opened = await cluster.open(name, { encryption });
+    onTestFinished(() => opened.node.close());
+    return opened;
+  };
+  const leader = await open("a");
+  await leader.run("set", "k", "value");
+  cluster.flip.index = cluster.group.last;
+  for (let n = 0; n < later; n++) await leader.run("incr", "n");
+  return { cluster, leader, open };
+}
+
+const cases = [
+  ["on", 0],
+  ["on", 1],
+  ["off", 0],
+  ["off", 1],
+] as const;
+
+test.for(cases)("replay: encryption %s, with %i later entries", async ([encryption, later]) => {
+  const { cluster, leader, open } = await decayed(encryption, later);
+  await cluster.kill(leader);
+  const again = await open("a");
+  expect(await again.run("get", "k")).toBe("$5\r\nvalue\r\n");
+  expect(eventsOf(again)).toContain("log-entry-corrupted");
+});
+
+test("replay: an unencrypted entry is not applied if its only two copies differ", async () => {
+  const { cluster, leader, open } = await decayed("off", 0);
+  await cluster.kill(leader);
+  cluster.servers.pop();
+  const { node } = await open("a");
+  expect(node.status()).toMatchObject({ state: "halted", appliedIndex: cluster.flip.index - 1 });
+});
+
+test.for(cases)("verify: encryption %s, with %i later entries", async ([encryption, later]) => {
+  const { cluster, leader } = await decayed(encryption, later);
+  const isClean = async () => (await Array.fromAsync(leader.node.verify(0))).at(-1)?.clean;
+  expect(await isClean()).toBe(true);
+  expect(eventsOf(leader)).toEqual(["log-entry-corrupted"]);
+  cluster.servers.length = 1;
+  expect(await isClean()).toBe(false);
+});
+
+test("recover: a corrupted session in the last entry is not taken for a lost write", async () => {
+  const { cluster, leader } = await decayed("on", 0);
+  cluster.flip.offset = 6;
+  await cluster.storage.connect().recovery.close();
+  expect((await recover(leader, {})).phase).toBe("done");
+});
