@@ -86,7 +86,8 @@ function alarmOf(logger: Logger): AlarmListener {
   return (event, detail, error) => {
     logger.error({ event, detail }, alarmMessages[event] ?? event);
     // After a failed write the process must stop, because the state of the disk is unknown.
-    if (event === "halted" && isStrongroomError(error, "LOG_WRITE_FAILED", "STORE_WRITE_FAILED"))
+    const failedWrites = ["LOG_WRITE_FAILED", "STORE_WRITE_FAILED", "STORE_TAIL_CHANGED"] as const;
+    if (event === "halted" && isStrongroomError(error, ...failedWrites))
       stop.request({ kind: "fatal", error });
     // The backup has shown that this data is outdated, so the next start is refused too.
     const ends = event === "halted" ? "BACKUP_AHEAD" : "MACHINE_SUPERSEDED";

@@ -23,7 +23,7 @@ export function addForget(program: Command, context: CliContext): void {
       const settings = settingsOf(context, options);
       const dataDir = settings["data-dir"];
       const known = whereUsable(dataDir, () =>
-        KnownData.claim(context.disk, settings["state-dir"], dataDir),
+        KnownData.claim(context.disk, settings["state-dir"], dataDir, true),
       );
       try {
         const cluster = known.forget();

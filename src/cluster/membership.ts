@@ -402,6 +402,9 @@ export class Membership implements ClusterRole {
     let rejoining: Promise<void> | null = null;
     this.rejoin = () => (rejoining ??= rejoin());
     void leadership.ended.then(() => (this.mustReopen ? this.reopen() : null));
+    // An idle follower would notice this halt only at the next entry.
+    const isDue = (): boolean => isStrongroomError(replica.state.haltedBy, "STORE_TAIL_CHANGED");
+    replica.jobs.whileServing("store-reopening", { isDue }, () => this.reopen());
     addStoreRepairJob(replica, log, replacement, (successor) => leadership.resign(successor));
   }
 

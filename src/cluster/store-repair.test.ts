@@ -299,3 +299,68 @@ test("repair: a recovery does not count a node whose store does not open", async
   expect(progress.phase).toBe("positions");
   expect(progress.nodes.find(({ nodeId }) => nodeId === "a")?.state).toBe("halted");
 });
+
+test.for(["ab", "a"])(
+  "repair: a member of %s reopens a store whose last flush decays during the start",
+  async (names) => {
+    const { cluster, nodes, start, diskOf } = await filled(names);
+    const name = names.slice(-1);
+    // The log keeps the next write.
+    vi.spyOn(replicaOf(nodes.a).log, "truncate").mockResolvedValue();
+    await nodes.a.run("set", "last", "v".repeat(6000));
+    await inStep(Object.values(nodes));
+    await nodes[name].node.checkpoint();
+    await cluster.kill(nodes[name]);
+    const disk = diskOf(name);
+    const open = disk.open.bind(disk);
+    const spy = vi.spyOn(disk, "open").mockImplementation((path, options) => {
+      if (path.endsWith(".segment") && options.mode === "write") {
+        spy.mockRestore();
+        expect(corruptValue(disk, 6000)).toBe(1);
+      }
+      return open(path, options);
+    });
+    await untilEvent(await start(name), "store-corrupted");
+    expect(await unreadable(nodes[name])).toBe("");
+    expect(await nodes[name].run("get", "last")).toContain("v".repeat(6000));
+    expect(eventsOf(nodes[name])).not.toContain("halted");
+  },
+);
+
+const keyringPath = "/data/encryption/keys.json";
+
+test("keyring file: a member that stops writes a corrupted one again", async () => {
+  const { nodes, start, diskOf } = await filled("ab");
+  diskOf("b").rot(keyringPath, 300);
+  await nodes.b.node.close();
+  expect(await unreadable(await start("b"))).toBe("");
+});
+
+test.for(["node_id", "cluster_id", "history_id", "kek", "data", "hmac"])(
+  "keyring file: with a corrupted %s, a member keeps its store, and names the remedy",
+  async (field) => {
+    const { cluster, nodes, diskOf } = await filled("ab");
+    const clusterId = replicaOf(nodes.b).node.keeper.document.cluster.toString("hex");
+    await nodes.b.node.close();
+    const disk = diskOf("b");
+    const text = disk.readFile(keyringPath).toString();
+    const other = (first: string): string => (first === "0" ? "1" : "0");
+    const changed = text.replace(new RegExp(`(?<="${field}": ").`), other);
+    disk.replaceFile(keyringPath, Buffer.from(changed));
+    const before = storeOf(disk);
+    const refusal = await cluster.open("b", { clusterId }).catch((error) => error.explain());
+    expect(refusal).toContain("--rebuild-sidecar");
+    expect(storeOf(disk)).toEqual(before);
+    nodes.b = await cluster.open("b", { clusterId, rebuildSidecar: true });
+    expect(await unreadable(nodes.b)).toBe("");
+  },
+);
+
+test("keyring file: a rebuild right after a snapshot does not take the sender's id", async () => {
+  const { cluster, nodes, diskOf, wipe } = await filled("ab");
+  await (await wipe("b")).node.joined;
+  await cluster.kill(nodes.b);
+  diskOf("b").rot(keyringPath, 300);
+  nodes.b = await cluster.open("b", { rebuildSidecar: true });
+  expect(await unreadable(nodes.b)).toBe("");
+});

@@ -35,7 +35,6 @@ test.each([
     foreignNames: [],
     dataPresent: false,
     keyringFile,
-    nodeId: "node-a",
   };
   const plan = (encryption: Encryption, keks = 1) =>
     resultOf(() => planStart({ ...found, encryption, keks }).kind);

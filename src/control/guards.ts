@@ -26,8 +26,6 @@ interface Found {
   readonly keyringFile: ReadKeyringFile | null;
   readonly encryption: Encryption;
   readonly keks: number;
-  /** From the configuration. If null, the id in the keyring file is used. */
-  readonly nodeId: string | null;
 }
 
 type StartPlan =
@@ -50,11 +48,18 @@ export function planStart(found: Found): StartPlan {
     return { kind: found.dataPresent ? "rebuild" : "first" };
   }
   const { document } = keyringFile;
-  if (found.nodeId !== null && found.nodeId !== document.nodeId)
-    throw new StrongroomError("NODE_ID_CHANGED", `created by node ${document.nodeId}`);
   checkFlag(found.encryption, document);
   requireKek(found, document.keys.size > 0);
   return { kind: "open", keyringFile };
+}
+
+/**
+ * Call once the file is authenticated, so that a corrupted id is not blamed on the configuration.
+ * @throws NODE_ID_CHANGED.
+ */
+export function requireNodeId(configured: string | null, { nodeId }: KeyringFileDocument): void {
+  if (configured !== null && configured !== nodeId)
+    throw new StrongroomError("NODE_ID_CHANGED", `created by node ${nodeId}`);
 }
 
 /**

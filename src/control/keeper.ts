@@ -8,7 +8,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { StrongroomError } from "../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import type { Disk } from "../base/ports.ts";
 import { isDiskFull } from "../formats/files/batch-file.ts";
 import type { KeyringFileDocument, ReadKeyringFile } from "./document.ts";
@@ -118,6 +118,25 @@ export class KeyringFileKeeper {
   reread(): KeyringFileDocument | null {
     const found = readKeyringFile(this.disk, this.dataDir);
     return found === null ? null : verifyKeyringFile(found, this.macs);
+  }
+
+  /**
+   * Writes the document again if the file is no longer authentic. Unlike a rebuild, this keeps the
+   * fields that the store lacks.
+   * @returns what was wrong with the file, or null.
+   * @throws the disk's errors.
+   */
+  repair(): Promise<StrongroomError | null> {
+    return this.inTurn(async () => {
+      try {
+        this.reread();
+        return null;
+      } catch (error) {
+        if (!isStrongroomError(error)) throw error;
+        await this.put(this.document);
+        return error;
+      }
+    });
   }
 
   /**

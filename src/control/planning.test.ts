@@ -210,7 +210,6 @@ test("a directory with unknown names is refused and not changed", () => {
     keyringFile: null,
     encryption: "on" as const,
     keks: 1,
-    nodeId: null,
   };
   expect(() => planStart(found)).toThrow(/DATA_DIR_FOREIGN/);
   expect(planStart({ ...found, foreignNames: [] })).toEqual({ kind: "first" });

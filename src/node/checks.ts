@@ -43,6 +43,8 @@ const givenUp: readonly ErrorCode[] = [
   "SIDECAR_FOREIGN",
   "SIDECAR_OTHER_NODE",
   "KEY_WRAP_DAMAGED",
+  // The id of a KEK may be corrupted. A KEK that is really wrong fails the rebuild too.
+  "KEK_WRONG",
 ];
 
 /**

@@ -6,10 +6,10 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { StrongroomError } from "../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import type { Disk } from "../base/ports.ts";
 import { firstGeneration, type KeyringFileDocument } from "../control/document.ts";
-import { planStart, probeDirectorySync } from "../control/guards.ts";
+import { planStart, probeDirectorySync, requireNodeId } from "../control/guards.ts";
 import { KeyringFileKeeper, keyringFileFolder, readKeyringFile } from "../control/keeper.ts";
 import { verifyKeyringFile } from "../control/keyring-file.ts";
 import { type MacSource, macSource } from "../control/macs.ts";
@@ -93,7 +93,6 @@ export async function openKeyMaterial(
     keyringFile,
     encryption,
     keks: keks.length,
-    nodeId: options.nodeId ?? null,
   });
   const keystore = new Keystore(primitives);
   const macs = macSource(keystore, primitives);
@@ -104,13 +103,9 @@ export async function openKeyMaterial(
   };
   try {
     if (plan.kind === "rebuild") {
-      const { waiting } = deps;
-      const nodeId = options.nodeId ?? null;
-      const formerNodeId = rebuild?.formerNodeId ?? null;
-      const ids = { nodeId, formerNodeId, servedBy: known?.nodeId ?? null };
-      const source = { disk, dataDir, primitives, keks, waiting, inCluster: root !== undefined };
-      const input = { ...source, encryption, reading, ...ids };
+      const input = rebuildInput(options, deps, rebuild);
       const rebuilt = await rebuildDocument(input, keystore);
+      requireCluster(options, rebuilt);
       confirm(rebuilt);
       const { document, shared } = await withLineage(options, rebuilt, rebuild, deps);
       await addUnflushedKeys(input, document, shared, keystore);
@@ -120,16 +115,19 @@ export async function openKeyMaterial(
     if (plan.kind === "open") {
       const { document } = plan.keyringFile;
       const { store, log } = keyringGroup(dataDir);
-      requireCluster(options, document);
       checkCluster(document, clusterOfStore(disk, deps.store ?? store));
       checkCluster(document, clusterOfLog(disk, log));
-      await unwrapInto(keystore, document, deps);
+      await unwrapInto(keystore, document, deps).catch((error) => {
+        throw withRebuildHint(error, document, deps);
+      });
       const keeper = new KeyringFileKeeper(
         disk,
         dataDir,
         macs,
         verifyKeyringFile(plan.keyringFile, macs),
       );
+      requireNodeId(options.nodeId ?? null, document);
+      requireCluster(options, document);
       confirm(document);
       if (root !== undefined) await checkGroup(options, document, { ...deps, root });
       return { document: keeper.document, keeper, keystore, macs, first: false, rebuilt: false };
@@ -151,6 +149,24 @@ export async function openKeyMaterial(
     keystore.close();
     throw error;
   }
+}
+
+function rebuildInput(options: NodeOptions, deps: KeyMaterialDeps, rebuild: Rebuild | null) {
+  const { disk, primitives, keks, waiting, reading = false, known, root } = deps;
+  const { dataDir, encryption, nodeId = null } = options;
+  const formerNodeId = rebuild?.formerNodeId ?? null;
+  const ids = { nodeId, formerNodeId, servedBy: known?.nodeId ?? null };
+  const source = { disk, dataDir, primitives, keks, waiting, inCluster: root !== undefined };
+  return { ...source, encryption, reading, ...ids };
+}
+
+/** A corrupted KEK id looks like a wrong KEK, except that the other keys still name a right one. */
+function withRebuildHint(error: unknown, { keys }: KeyringFileDocument, { keks }: KeySources) {
+  const named = [...keys.values()].flatMap(({ wrappedKeys }) => wrappedKeys);
+  const fits = named.some(({ kekId }) => keks.some(({ id }) => id === kekId));
+  if (!fits || !isStrongroomError(error, "KEK_WRONG")) return error;
+  const hint = "if there never was such a KEK, run `serve --rebuild-sidecar`";
+  return new StrongroomError("KEK_WRONG", `${error.detail}; ${hint}`, { cause: error });
 }
 
 /**

@@ -321,11 +321,14 @@ test("record: each invalid field is refused, and leaves no lock behind", async (
   ].map((change) => JSON.stringify({ ...JSON.parse(valid), ...change }));
   for (const text of [...edited, "{", "null", valid.padEnd(64 * 1024 + 1)]) {
     disk.replaceFile(path, Buffer.from(text));
-    expect(claim, text.trim()).toThrow(/STATE_DIR_UNUSABLE.*is corrupted/);
+    expect(claim, text.trim()).toThrow("STATE_RECORD_DAMAGED");
   }
-  disk.unlink(path);
+  const forgetting = KnownData.claim(disk, "/state", "/data", true);
+  forgetting.forget();
+  forgetting.release();
+  expect(disk.status(path)).toBeNull();
   disk.makeDirectory(path);
-  expect(claim).toThrow(/STATE_DIR_UNUSABLE.*is corrupted/);
+  expect(claim).toThrow("STATE_RECORD_DAMAGED");
 });
 
 test("record: a database that has been encrypted is refused without its keys", () => {
@@ -351,4 +354,10 @@ test("record: a start that cannot update it leaves no lock behind", async () => 
     "STATE_DIR_UNUSABLE",
   );
   expect(claim).not.toThrow();
+});
+
+test("record: it follows the id of a member, which changes with a new disk", async () => {
+  const known = (await recorded()).claim();
+  known.confirm({ ...database, nodeId: "new", generation: 1 });
+  expect(known.nodeId).toBe("new");
 });

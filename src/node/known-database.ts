@@ -35,6 +35,8 @@ export interface DatabaseIdentity {
   /** Authenticated by the KEK, or by a key that the KEK has unwrapped. */
   readonly cluster: Uint8Array;
   readonly nodeId: string;
+  /** Above 0 for a cluster member. */
+  readonly generation?: number;
   /** The index key of a database that has no other keys, or null once it has encryption keys. */
   readonly clear: object | null;
 }
@@ -78,7 +80,7 @@ function readRecord(disk: Disk, folder: string): KnownRecord | null {
   const path = recordFile(folder);
   const status = disk.status(path);
   if (status === null) return null;
-  const corrupted = new StrongroomError("STATE_DIR_UNUSABLE", `${path} is corrupted`);
+  const corrupted = new StrongroomError("STATE_RECORD_DAMAGED", path);
   if (status.kind !== "file" || status.bytes > recordBytesMax) throw corrupted;
   try {
     const read = JSON.parse(disk.readFile(path).toString("utf8"));
@@ -94,6 +96,15 @@ function readRecord(disk: Disk, folder: string): KnownRecord | null {
     if (!(error instanceof SyntaxError || error instanceof TypeError)) throw error;
   }
   throw corrupted;
+}
+
+function readIntactRecord(disk: Disk, folder: string): KnownRecord | null {
+  try {
+    return readRecord(disk, folder);
+  } catch (error) {
+    if (!isStrongroomError(error, "STATE_RECORD_DAMAGED")) throw error;
+    return null;
+  }
 }
 
 function checkSame(record: KnownRecord | null, dataDir: string, database: CheckedDatabase): void {
@@ -136,7 +147,13 @@ export class KnownData {
   private isReleased = false;
   private record: KnownRecord | null;
 
-  private constructor(disk: Disk, stateDir: string, dataDir: string, realDataDir: string) {
+  private constructor(
+    disk: Disk,
+    stateDir: string,
+    dataDir: string,
+    realDataDir: string,
+    read: typeof readRecord,
+  ) {
     this.disk = disk;
     this.stateDir = stateDir;
     this.dataDir = resolve(dataDir);
@@ -153,17 +170,22 @@ export class KnownData {
     if (lock === null) throw new StrongroomError("DATA_DIR_IN_USE");
     this.lock = lock;
     try {
-      this.record = readRecord(disk, this.folder);
+      this.record = read(disk, this.folder);
     } catch (error) {
       lock.release();
       throw error;
     }
   }
 
-  /** @throws STATE_DIR_UNUSABLE; DATA_DIR_IN_USE while another process uses the directory. */
-  static claim(disk: Disk, stateDir: string, dataDir: string): KnownData {
+  /**
+   * @param forgets - True if the caller will call `forget`, so that the record may be corrupted.
+   * @throws STATE_DIR_UNUSABLE, STATE_RECORD_DAMAGED; DATA_DIR_IN_USE while another process uses
+   *   the directory.
+   */
+  static claim(disk: Disk, stateDir: string, dataDir: string, forgets = false): KnownData {
+    const read = forgets ? readIntactRecord : readRecord;
     const real = disk.realPath(dataDir);
-    return whereStateUsable(stateDir, () => new KnownData(disk, stateDir, dataDir, real));
+    return whereStateUsable(stateDir, () => new KnownData(disk, stateDir, dataDir, real, read));
   }
 
   release(): void {
@@ -176,7 +198,7 @@ export class KnownData {
     return this.turns.run(async () => this.release());
   }
 
-  /** The node that first served the database, or null if none is recorded. */
+  /** The node that serves the database, or null if none is recorded. */
   get nodeId(): string | null {
     return this.record?.nodeId ?? null;
   }
@@ -223,7 +245,10 @@ export class KnownData {
     const { record, dataDir } = this;
     checkSame(record, dataDir, database);
     const found = { adopted: record === null, ...record, ...recordOf(database, false) };
-    if (record === null || record.new || record.encrypted !== found.encrypted) this.write(found);
+    // A member gets a new id when its directory has been emptied.
+    const hasNewId = (database.generation ?? 0) > 0 && record?.nodeId !== found.nodeId;
+    if (record === null || record.new || record.encrypted !== found.encrypted || hasNewId)
+      this.write(found);
   }
 
   /** See `checkPosition`. */
@@ -316,13 +341,13 @@ export class KnownData {
   forget(): string | null {
     const { record } = this;
     this.accept();
-    if (record === null) return null;
     whereStateUsable(this.stateDir, () => {
+      if (this.disk.status(recordFile(this.folder)) === null) return;
       this.disk.unlink(recordFile(this.folder));
       this.disk.syncDirectory(this.folder);
     });
     this.record = null;
-    return record.cluster;
+    return record?.cluster ?? null;
   }
 
   /** The progress file, which is also protected by this record's lock. */

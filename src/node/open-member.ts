@@ -27,6 +27,7 @@ import { confirmReplayed } from "../control/reconcile.ts";
 import { folders, type GroupPlace, keyringGroup } from "../replica/api/data-directory.ts";
 import type { NodeContext, NodeSystem } from "../replica/node-context.ts";
 import type { Replica } from "../replica/replica.ts";
+import { scrubKeyringFile } from "../replica/scrubber.ts";
 import type { ClusterLog, Member } from "../storage/log/cluster-log.ts";
 import { type Close, closeAll } from "./checks.ts";
 import { SharedDocument } from "./group-document.ts";
@@ -125,6 +126,7 @@ export class MemberOpening {
         return null;
       });
       if (replica === null) continue;
+      this.closers.push(() => scrubKeyringFile(replica.node));
       await this.release();
       const entrance = await this.entrance(replica, copyFrom).catch((error) => {
         this.replacement.openingFailed(error);

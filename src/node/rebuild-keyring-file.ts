@@ -155,14 +155,16 @@ function beyond(lastSeen: number): number {
 /**
  * Finds the node id. The store contains it, unless the store was written before that row existed.
  * In that case the configured id, or the id of the last node that served, is used if that node has
- * written to this store.
+ * written to this store. A member prefers the id under which it last used the directory.
  */
 function nodeIdFor(
   { nodeId, formerNodeId, servedBy, reading, inCluster }: RebuildInput,
   stored: string | null,
   wrote: (fullNodeId: bigint) => boolean,
 ): string {
-  // A snapshot contains the id of the node that sent it.
+  // A snapshot contains the id of the node that sent it, and may not know the receiver yet.
+  const own = inCluster ? (formerNodeId ?? servedBy) : null;
+  if (own !== null && own === (nodeId ?? own)) return own;
   const known = inCluster ? (formerNodeId ?? stored) : (stored ?? formerNodeId);
   if (known !== null && nodeId !== null && known !== nodeId)
     throw new StrongroomError("NODE_ID_CHANGED", `created by node ${known}`);

@@ -3,6 +3,7 @@
  * the entries of other nodes, and reports a halt to clients and operators.
  * @module
  */
+
 import type { StrongroomError } from "../base/errors.ts";
 import { refusalText } from "./api/refusal-text.ts";
 import type { ApplyObserver } from "./apply/apply-loop.ts";
@@ -10,6 +11,7 @@ import { fetchForEntry } from "./apply/entry-fetch.ts";
 import { ReplayPacing } from "./apply/pacing.ts";
 import type { Maintenance } from "./maintenance.ts";
 import type { ReplicaParts } from "./parts.ts";
+import { reportCorruption } from "./scrubber.ts";
 
 type HookedReplica = ReplicaParts & { readonly maintenance: Maintenance };
 
@@ -102,6 +104,8 @@ export class ApplyHooks implements ApplyObserver {
     const detail = haltedAt === 0 ? haltReason : `entry ${haltedAt}: ${error.explain()}`;
     if (error.code === "NODE_LEFT_BEHIND") node.alarm("left-behind", error, detail);
     else if (error.code === "NODE_RESYNC_NEEDED") node.alarm("resync", error, detail);
+    else if (error.code === "STORE_TAIL_CHANGED" && node.cluster !== null)
+      reportCorruption(node, error);
     else if (error.code !== "NODE_STOPPING" && error !== state.waitReason)
       node.alarm("halted", error, detail);
     if (entryGuard.remedy === "restart") this.restartProcess();

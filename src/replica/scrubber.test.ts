@@ -112,3 +112,25 @@ test("scrub: it keeps to 4 MiB per second, and continues after a restart", async
   expect(scrubOf(test).share).toBeGreaterThan(share - 0.1);
   await until(() => scrubOf(test).completedMs > 0);
 });
+
+test("scrub: a corrupted keyring file is written again from memory", async () => {
+  const test = await filled();
+  test.pass(weekMs - 10_000);
+  await pause(2000);
+  const path = "/data/encryption/keys.json";
+  const before = test.disk.readFile(path).toString();
+  test.disk.rot(path, 300);
+  await until(() => eventsOf(test).includes("sidecar-rebuilt"));
+  expect(test.disk.readFile(path).toString()).toBe(before);
+});
+
+test("scrub: a clock that is a year ahead at the start does not delay the first pass", async () => {
+  const first = await filled();
+  await first.node.close();
+  let aheadMs = 52 * weekMs;
+  const clock = { ...first.clock, nowMs: () => first.clock.nowMs() + aheadMs };
+  const test = await opened(first.disk, { clock, pass: first.pass });
+  aheadMs = 0;
+  test.pass(60_000);
+  await until(() => scrubOf(test).completedMs > 0);
+});

@@ -17,7 +17,7 @@ import type { SegmentStore } from "../storage/store/segments/store.ts";
 import { checksumCodes, quarantineCodes } from "../storage/store/segments/worker/read-errors.ts";
 import type { ScrubStatus } from "./api/api.ts";
 import type { ReplicaJobs } from "./jobs.ts";
-import type { NodeSystem } from "./node-context.ts";
+import type { NodeContext, NodeSystem } from "./node-context.ts";
 
 const intervalMsDefault = 7 * 86_400_000;
 /** A store that was never scrubbed waits this long, so that the start has the disk to itself. */
@@ -48,7 +48,7 @@ interface Finding {
 }
 
 interface ScrubberParts {
-  readonly node: NodeSystem;
+  readonly node: NodeContext;
   readonly store: SegmentStore;
   readonly jobs: ReplicaJobs;
   readonly storageKeys: { readonly mayWrite: boolean };
@@ -97,10 +97,22 @@ export function reportCorruption(node: NodeSystem, error: StrongroomError): void
   audit.note({ event: "node", what: "corruption", code: error.code, detail });
 }
 
+/** Hazard: nothing else reads the keyring file until the next start, which would then fail. */
+export async function scrubKeyringFile({ keeper, alarm }: NodeContext): Promise<void> {
+  try {
+    const found = await keeper.repair();
+    if (found !== null) alarm("sidecar-rebuilt", `from memory, after ${found.message}`);
+  } catch (error) {
+    if (!isSystemError(error)) throw error;
+    alarm("scrub-failed", error);
+  }
+}
+
 export class Scrubber {
   private readonly parts: ScrubberParts;
   private readonly passJob: Job;
   private readonly intervalMs: number;
+  /** On the monotonic clock, because the wall clock may be years ahead at the start. */
   private readonly firstPassAtMs: number;
   private readonly found = new Map<number, Finding>();
   /** Counts the passes that this object has begun, and has the last one that it has completed. */
@@ -115,7 +127,7 @@ export class Scrubber {
     this.parts = parts;
     this.intervalMs = node.options.scrubIntervalMs ?? intervalMsDefault;
     const waitMs = store.segments.size === 0 ? Number.POSITIVE_INFINITY : firstPassMs;
-    this.firstPassAtMs = node.clock.nowMs() + Math.min(waitMs, this.intervalMs);
+    this.firstPassAtMs = node.clock.monotonicMs() + Math.min(waitMs, this.intervalMs);
     for (const number of node.scrubFile.record.corrupted) store.suspects.add(number);
     const alarm = "scrub-failed";
     const isDue = (): boolean => this.isPassDue;
@@ -193,7 +205,7 @@ export class Scrubber {
     if (this.intervalMs === Number.POSITIVE_INFINITY) return false;
     // A pass that began under a wrong clock must not postpone the next one for years.
     if (beganMs > 0) return Math.abs(clock.nowMs() - beganMs) >= this.intervalMs;
-    return clock.nowMs() >= this.firstPassAtMs;
+    return clock.monotonicMs() >= this.firstPassAtMs;
   }
 
   /** Starts at the first segment. Newer segments are left to the next pass, so this one ends. */
@@ -222,6 +234,7 @@ export class Scrubber {
       this.bytes.done += bytes;
       return clock.monotonicMs() < this.urgentUntilMs ? 0 : bytes / bytesPerMs;
     };
+    await scrubKeyringFile(node);
     if (all.length > 0) await this.checkManifest();
     let savedMs = clock.monotonicMs();
     for (const segment of left.sort((one, other) => one.header.number - other.header.number)) {

@@ -18,8 +18,8 @@ export const controlErrors = {
     what: "a wrapped key cannot be unwrapped with the KEK recorded for it",
     kept: "nothing was changed",
     todo:
-      "restore encryption/keys.json and the store from the same backup, or start with another " +
-      "KEK",
+      "rebuild encryption/keys.json with `serve --rebuild-sidecar`; if that fails too, start " +
+      "with another KEK, or restore that file and the store from the same backup",
   },
   ENCRYPTION_OFF_OVER_SEALED: {
     retryable: false,

@@ -323,6 +323,12 @@ export const fileErrors = {
     kept: "all acknowledged writes are in the log and will be replayed",
     todo: "check the disk, then restart the node",
   },
+  STORE_TAIL_CHANGED: {
+    retryable: false,
+    what: "the store's last flush was intact when the node read it at startup, but no longer is",
+    kept: "nothing was written after it",
+    todo: "check the disk, and restart a single node; a cluster member reopens its store by itself",
+  },
   STORE_CLOSED: {
     retryable: false,
     what: "the store is closed",

@@ -78,6 +78,14 @@ export const platformErrors = {
       "make this user the directory's owner and run `chmod -R go-w` on it. On Linux, you can " +
       "mount /proc instead",
   },
+  STATE_RECORD_DAMAGED: {
+    retryable: false,
+    what: "the state directory's record of a data directory is corrupted",
+    kept: "no data was opened or changed",
+    todo:
+      "make sure that the data directory holds the right database and not an old copy, then " +
+      "run `strongroom forget --data-dir DIR` and start again",
+  },
   STATE_DIR_UNUSABLE: {
     retryable: false,
     what: "the state directory or a file in it cannot be created, read or written",

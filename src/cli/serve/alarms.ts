@@ -90,7 +90,7 @@ export const alarmMessages: Readonly<Record<string, string>> = {
   "search-indexing-failed": "documents cannot be read for a search index; the node will retry",
   "segment-set-aside": "a store segment cannot be compacted because it is corrupted or unreadable",
   "sidecar-passed-over": "encryption/keys.json cannot be used; rebuilding it from the store",
-  "sidecar-rebuilt": "rebuilt encryption/keys.json from the store and the log",
+  "sidecar-rebuilt": "rebuilt encryption/keys.json, which was lost, outdated or corrupted",
   "snapshot-received": "received a snapshot from another node",
   "snapshot-waits": "the node needs a snapshot, but no other node can send one right now",
   "store-corrupted": "a file of the store is corrupted; see docs/operations/corruption.md",

@@ -74,7 +74,7 @@ test.each([
 test("member file: a leaked data key cannot pass for the authority's secret", async () => {
   const bytes = await kek.wrap(secret, wrapBinding(Buffer.from(etcdId, "hex"), "peer", 1));
   const forged = { ...file, wrapped: { [kek.id]: bytes.toString("base64") } };
-  await expect(reopen(forged)).rejects.toThrow("KEY_WRAP_DAMAGED");
+  await expect(reopen(forged)).rejects.toThrow("its secret cannot be unwrapped");
 });
 
 test("token: every truncation is refused", () => {
@@ -138,7 +138,9 @@ test("vacancy: a reply needs the secret, and holds only for one request and addr
 });
 
 test("member file: the secret is bound to its etcd, and zeroed after a wrong MAC", async () => {
-  await expect(reopen({ ...file, etcdId: "ef".repeat(16) })).rejects.toThrow("KEY_WRAP_DAMAGED");
+  await expect(reopen({ ...file, etcdId: "ef".repeat(16) })).rejects.toThrow(
+    "its secret cannot be unwrapped",
+  );
   using unwrap = vi.spyOn(kek, "unwrap");
   await expect(verifyMemberFile({ file, mac: "" }, [kek])).rejects.toThrow("its MAC is invalid");
   expect(await unwrap.mock.results[0].value).toEqual(Buffer.alloc(32));

@@ -7,7 +7,7 @@
 import { createHmac } from "node:crypto";
 import type { KeyId } from "../../base/brand.ts";
 import { ByteWriter } from "../../base/bytes.ts";
-import { StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
 import { type Kek, unwrapDek, wrapDek } from "../../control/deks.ts";
 import { sameTag } from "../../control/macs.ts";
@@ -100,7 +100,11 @@ export function readMemberFile(disk: Disk, etcdDir: string): UnverifiedFile | nu
  * @throws MEMBER_FILE_INVALID, and the errors of `unwrapDek`.
  */
 export async function verifyMemberFile({ file, mac }: UnverifiedFile, keks: readonly Kek[]) {
-  const secret = await unwrapSecret(file, keks);
+  const secret = await unwrapSecret(file, keks).catch((cause) => {
+    // That error's remedy is for the keyring file.
+    if (!isStrongroomError(cause, "KEY_WRAP_DAMAGED")) throw cause;
+    throw new StrongroomError("MEMBER_FILE_INVALID", "its secret cannot be unwrapped", { cause });
+  });
   if (sameTag(Buffer.from(macOf(file, secret)), Buffer.from(mac))) return secret;
   secret.fill(0);
   throw new StrongroomError("MEMBER_FILE_INVALID", "its MAC is invalid");

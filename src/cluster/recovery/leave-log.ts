@@ -17,7 +17,7 @@ const retryMs = 1000;
 /** True if the halt requires the node to reopen its group and compare it with the log. */
 export function isDeparture(error: unknown): boolean {
   const codes = ["NODE_LEFT_BEHIND", "NODE_RESYNC_NEEDED", "LOG_LOST", "LOG_REPLACED"] as const;
-  return isStrongroomError(error, ...codes);
+  return isStrongroomError(error, ...codes, "STORE_TAIL_CHANGED");
 }
 
 /**

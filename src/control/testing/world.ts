@@ -25,7 +25,7 @@ import { randomOf } from "../../platform/testing/random.ts";
 import { type Admission, advance, classify, requireSameHistory } from "../admit.ts";
 import { applyControl } from "../apply.ts";
 import { bootstrapDeks, type Kek, moveToKeystore, unwrapAll, wrappedDeks } from "../deks.ts";
-import { planStart, probeDirectorySync } from "../guards.ts";
+import { planStart, probeDirectorySync, requireNodeId } from "../guards.ts";
 import { KeyringFileKeeper, readKeyringFile } from "../keeper.ts";
 import { verifyKeyringFile } from "../keyring-file.ts";
 import { type MacSource, macSource, verifierOf } from "../macs.ts";
@@ -179,8 +179,8 @@ export class TestNode {
       keyringFile: this.lock === null ? null : readKeyringFile(disk, dataDir),
       encryption: this.encryption,
       keks: keks.length,
-      nodeId: this.setup.nodeId ?? null,
     });
+    if (plan.kind === "open") requireNodeId(this.setup.nodeId ?? null, plan.keyringFile.document);
     probeDirectorySync(disk, dataDir);
     const keep = (found: ConstructorParameters<typeof KeyringFileKeeper>[3]): void => {
       this.keeper = new KeyringFileKeeper(disk, dataDir, this.macs, found);

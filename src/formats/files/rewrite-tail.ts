@@ -13,13 +13,16 @@ import { FrameScanner } from "./scanner.ts";
 /** Bytes per read and write, because a run of the store may be large. */
 const pieceBytes = 1024 * 1024;
 
+/** A frame has disappeared since it was found. */
+export class TailChanged extends Error {}
+
 /**
  * Writes the frames of [from, end) again, durably. Both offsets must be block boundaries with
  * nothing but frames and padding in between.
  * @param file - Open for writing through the page cache, in which the frames were found.
  * @param seed - `fileSeed` of the file's number.
- * @throws Node's errors, or an error if a frame has disappeared, because the cache may drop pages
- *   that are not on disk.
+ * @throws Node's errors, or `TailChanged`, because the cache may drop pages that are not on disk,
+ *   and the disk may corrupt those that are.
  */
 export function rewriteTail(file: DiskFile, seed: number, from: number, end: number): void {
   const piece = Buffer.allocUnsafeSlow(Math.min(pieceBytes, end - from));
@@ -34,7 +37,7 @@ export function rewriteTail(file: DiskFile, seed: number, from: number, end: num
   while (scanner.next());
   detachBuffer(scanner.buffer);
   if (scanner.end !== end)
-    throw new Error(
+    throw new TailChanged(
       `${file.path}: frames were found up to offset ${end}, but now end at ${scanner.end}`,
     );
 }

@@ -14,7 +14,7 @@ import { isStrongroomError, StrongroomError } from "../../../../base/errors.ts";
 import type { Disk } from "../../../../base/ports.ts";
 import { isDiskFull } from "../../../../formats/files/batch-file.ts";
 import { blockBytes, fileSeed } from "../../../../formats/files/framing.ts";
-import { rewriteTail } from "../../../../formats/files/rewrite-tail.ts";
+import { rewriteTail, TailChanged } from "../../../../formats/files/rewrite-tail.ts";
 import { isSystemError } from "../../../../platform/disk/path-errors.ts";
 import { hintPath } from "../format/file-names.ts";
 import { encodeHint, type HintEntries } from "../format/hint.ts";
@@ -25,7 +25,11 @@ import { quarantineCodes } from "../worker/read-errors.ts";
 import type { Recovered, Tail } from "./recover.ts";
 import { readSegment } from "./segment-files.ts";
 
-/** Yields the bytes that each step has read. @throws STORE_DISK_FULL, STORE_WRITE_FAILED. */
+/**
+ * Yields the bytes that each step has read.
+ * @throws STORE_DISK_FULL, STORE_WRITE_FAILED; STORE_TAIL_CHANGED if the index refers to a run that
+ *   is no longer intact, so that the store must be opened again.
+ */
 export function* finishRecovery(
   disk: Disk,
   input: StoreKeysAndPaths,
@@ -37,6 +41,8 @@ export function* finishRecovery(
     yield* repairDirectory(disk, input, manifestWriter, recovered);
   } catch (cause) {
     if (isDiskFull(cause)) throw new StrongroomError("STORE_DISK_FULL", "", { cause });
+    if (cause instanceof TailChanged)
+      throw new StrongroomError("STORE_TAIL_CHANGED", cause.message, { cause });
     throw new StrongroomError("STORE_WRITE_FAILED", "at start", { cause });
   }
 }
