@@ -4,6 +4,7 @@
  * verification. One machine of each group always stays intact.
  * @module
  */
+import { KnownData } from "../../src/node/known-database.ts";
 import type { Cluster, Group } from "./cluster.ts";
 import type { Machine } from "./machine.ts";
 import { type Action, command } from "./operator.ts";
@@ -13,8 +14,8 @@ import { Finding } from "./world.ts";
 const markBytes = 96;
 /** The operator repairs a file by hand once no intact node has served for this long. */
 const unservedMsMax = 20_000;
-/** The refusals that name a corrupted keyring file or record of the database. */
-const namedRefusals = /SIDECAR_|STATE_DIR_UNUSABLE|DATA_DIR_EXCHANGED/;
+/** The files whose corruption prevents a start, and the command that the refusal must name. */
+const remedies = { "keys.json": "--rebuild-sidecar", "data.json": "strongroom forget" };
 
 interface Flip {
   readonly path: string;
@@ -25,7 +26,7 @@ interface Flip {
   readonly from: number;
 }
 
-const kindOf = (path: string): string => path.replace(/^.*[/.]/, "");
+const kindOf = (path: string): string => path.replace(/^.*\/(\d+\.)?/, "");
 const isOfStore = ({ path }: Flip): boolean => /segment$|MANIFEST$/.test(path);
 const isVital = (flip: Flip): boolean => isOfStore(flip) || /(keys|data)\.json$/.test(flip.path);
 
@@ -37,6 +38,10 @@ function holds({ disk }: Machine, { path, mark, from }: Flip): boolean {
 async function flushInTurn(machines: readonly Machine[]): Promise<void> {
   for (const machine of machines) await command(machine, "checkpoint", (node) => node.checkpoint());
 }
+
+export const decayEtcd: Action = (_, { etcd, world }) => {
+  etcd.decayed ??= world.pick([0, 1, 2]);
+};
 
 export class Decay {
   private readonly cluster: Cluster;
@@ -53,12 +58,15 @@ export class Decay {
   get faults(): Record<string, Action> {
     return {
       "flipped bit": (machine) => this.flip(machine),
+      "flipped bit, then a restart": (machine) => {
+        if (this.flip(machine) === null) return;
+        machine.kill({ kind: "kept" });
+        machine.start();
+      },
       "flipped bit in a segment": (machine) => this.flip(machine, "segment"),
       "flipped bit, then a snapshot": ({ group }) => this.flipBeforeSnapshot(group),
       "flipped bit, then a base backup": ({ group }) => this.flipBeforeBase(group),
-      "flipped bits in etcd": (_, { etcd, world }) => {
-        etcd.decayed ??= world.pick([0, 1, 2]);
-      },
+      "flipped bits in etcd": decayEtcd,
     };
   }
 
@@ -144,11 +152,20 @@ export class Decay {
     return event === "halted" && this.affected.has(machine) && /_RECORD_DAMAGED/.test(detail);
   }
 
-  /** True if a flipped bit explains why a node does not start, or has to start again. */
+  /** True if a flipped bit explains why a node does not start. */
   explainsRefusal(machine: Machine, detail: string): boolean {
-    // The open segment has decayed after it was read, and before the first flush could close it.
-    if (/WRITE_FAILED. at start/.test(detail)) return this.affected.has(machine);
-    return namedRefusals.test(detail) && this.flips.some((flip) => holds(machine, flip));
+    if (this.refusedFile(machine, detail) !== undefined) return true;
+    // A rebuild needs an intact store.
+    return (
+      machine.rebuildsSidecar && this.flips.some((one) => isOfStore(one) && holds(machine, one))
+    );
+  }
+
+  private refusedFile(machine: Machine, detail: string): string | undefined {
+    const isCorrupted = (name: string): boolean =>
+      this.flips.some((flip) => flip.path.endsWith(name) && holds(machine, flip));
+    const all = Object.entries(remedies);
+    return all.find(([name, remedy]) => detail.includes(remedy) && isCorrupted(name))?.[0];
   }
 
   /** Takes only the steps that the errors of the nodes ask an operator to take. */
@@ -162,9 +179,27 @@ export class Decay {
       const asksForDisk = /REPAIR_(LIMIT|UNSAFE)/.test(
         JSON.stringify(machine.node?.status() ?? ""),
       );
-      const isRefused = namedRefusals.test(group.failures.get(machine) ?? "");
-      if ((asksForDisk || isRefused) && group.hasCopyOf(machine)) machine.wipe();
+      const failure = group.failures.get(machine) ?? "";
+      const refused = this.refusedFile(machine, failure);
+      const cannotRebuild = machine.rebuildsSidecar && failure !== "";
+      if (refused === "data.json") this.restartAfter(machine, "forget");
+      else if (refused === "keys.json" && !machine.rebuildsSidecar)
+        this.restartAfter(machine, "rebuild");
+      else if ((asksForDisk || cannotRebuild) && group.hasCopyOf(machine)) machine.wipe();
       else if (world.nowMs - this.intactMs > unservedMsMax) this.undo(machine);
+    }
+  }
+
+  private restartAfter(machine: Machine, remedy: "forget" | "rebuild"): void {
+    machine.note(`the operator tells it to ${remedy}`);
+    this.cluster.count(`told to ${remedy}`);
+    machine.kill({ kind: "kept" });
+    machine.group.failures.delete(machine);
+    if (remedy === "rebuild") machine.rebuildsSidecar = true;
+    else {
+      const known = KnownData.claim(machine.disk, "/state", "/data", true);
+      known.forget();
+      known.release();
     }
   }
 

@@ -12,6 +12,8 @@ import { Finding } from "./world.ts";
 /** How long a pending write may keep a key readable after its deadline. */
 const overdueMsMax = 1000;
 const readsPerLease = 8;
+/** A stall hides other faults, so most runs have none. */
+const stallShare = 0.015;
 
 type Command = [name: string, ...args: string[]];
 
@@ -103,8 +105,24 @@ export class ExpiryClients {
       if (cluster.isFaulty) await this.read(lease, commands);
     });
     await at(-(10 ** world.between(-1, 2.5)));
-    if (cluster.isFaulty && world.chance() < 0.7) await this.renew(lease, commands);
+    if (cluster.isFaulty && world.chance() < stallShare)
+      reads.push(this.readInStall(lease, commands));
+    else if (cluster.isFaulty && world.chance() < 0.7) await this.renew(lease, commands);
     await Promise.all(reads);
+  }
+
+  /** Keeps a write to another key pending for longer than the key may outlive its deadline. */
+  private async readInStall(lease: Lease, commands: Commands): Promise<void> {
+    const { cluster, home } = this.group;
+    const { world, plan } = cluster;
+    const lateMs = plan.log.validMs + overdueMsMax + 400;
+    world.note("APPENDS STALL");
+    cluster.count("appends stall");
+    home.appendsStalledUntilMs = world.nowMs + lateMs + 100;
+    const pending = this.send(["set", `${lease.key}:other`, secret]);
+    await world.sleep(lateMs);
+    if (cluster.isFaulty) await this.read(lease, commands);
+    await pending;
   }
 
   private async renew(lease: Lease, commands: Commands): Promise<void> {

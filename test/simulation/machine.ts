@@ -73,6 +73,8 @@ export class Machine {
   home: EtcdService;
   /** True if the next start lacks `--directory-etcd`. */
   forgetsDirectory = false;
+  /** True if the starts have `--rebuild-sidecar`, until one of them succeeds. */
+  rebuildsSidecar = false;
   /** `--founders` and `--groups`, if they differ from the plan. */
   founders: number | null = null;
   groupCount: number | null = null;
@@ -140,6 +142,7 @@ export class Machine {
       ...plan.node,
       ...id,
       founders,
+      rebuildSidecar: this.rebuildsSidecar,
       encryption: cluster.encryption,
     };
     const destination = cluster.destination?.clientOf(process, cluster.destination.original);
@@ -158,6 +161,7 @@ export class Machine {
       stopping: () => process.isStopping,
       shutdown: async () => void world.after(0, () => void this.stop()),
     });
+    this.rebuildsSidecar = false;
     if (plan.hasQueues) {
       const { engine, cluster: view } = process.node;
       const bug = (error: unknown): void => {
@@ -250,7 +254,7 @@ export class Machine {
       throw new Finding("crash", `${this.name}: ${(error as Error).stack}`);
     if (process.isStopping) return;
     this.note(`start refused: ${error.message}`);
-    this.failed(process, "start refused", error.message);
+    this.failed(process, "start refused", error.explain());
   }
 
   /** Starts a halted or refused node again. @throws Finding if nothing explains the failure. */

@@ -55,7 +55,7 @@ export const hasMigrationIn = (seed: number): boolean => Math.floor(seed / 10) %
 /** Poison hides other faults, so every third seed has none. */
 export const hasPoisonIn = (seed: number): boolean => seed % 3 !== 0 && !hasHomesIn(seed);
 
-/** Flipped bits need an intact copy, and a log whose entries are authenticated. */
+/** Flipped bits in files need an intact copy, and files that are authenticated. */
 export const hasDecayIn = (seed: number): boolean =>
   seed % 3 === 0 && seed % modes.length < 3 && !hasHomesIn(seed) && !hasMigrationIn(seed);
 

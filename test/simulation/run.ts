@@ -9,6 +9,7 @@ import { backupActions } from "./backup/actions.ts";
 import { addGuests, checkBackups } from "./backup/checks.ts";
 import { Clients, secret } from "./clients.ts";
 import { Cluster } from "./cluster.ts";
+import { decayEtcd } from "./decay.ts";
 import { encrypt, migrateDuringFaults, restartWith } from "./encryption.ts";
 import { ExpiryClients } from "./expiry-clients.ts";
 import { disasters, faults, riskyDisasters, spaceFaults } from "./faults.ts";
@@ -75,6 +76,8 @@ function drawActions(cluster: Cluster, clients: Clients[]): { general: Named[]; 
     for (const [name, scene] of scenes) general.push([name, poison.actionOf(scene, clients)]);
   }
   if (plan.hasDecay) general.push(...some(cluster.decay.faults, 0.7));
+  if (plan.hasMigration && plan.mode !== "hostile")
+    general.push(["flipped bits in etcd", decayEtcd]);
   if (plan.hasBackup) general.push(...some(backupActions(cluster), 0.7));
   return { general, special: some(special[plan.mode], 0.6) };
 }

@@ -314,6 +314,10 @@ export const safeguards: Readonly<Record<string, readonly Edit[]>> = {
   ],
   /** A node reads a corrupted entry from the other members of etcd. */
   "entry-copies": [["replica/apply/apply-loop.ts", "log.copiesOf === undefined", "true"]],
+  /** So does a node that cannot authenticate the entry, because it is not encrypted. */
+  "unsealed-copies": [
+    ["replica/apply/apply-loop.ts", "await this.confirmUnsealed(pending)", "pending[0]"],
+  ],
   /** So does a node that compares its data with the log. */
   "matching-copies": [[`${recovery}log-match.ts`, "log.copiesOf?.(at, 0) ?? []", "[]"]],
   /** A leader on a slow link waits longer for each retry, and hands over. */

@@ -102,6 +102,11 @@ function writeVersion({ key, value, created, modified }: Version, keysOnly = fal
   return keysOnly ? message : message.data(5, value ?? nothing);
 }
 
+export const isAppend = (transaction: Buffer): boolean =>
+  readTransaction(transaction).success.some(
+    ({ kind, key }) => kind === "put" && key.includes("/e/"),
+  );
+
 /** Flips one bit, always the same, in about every fourth value of a log entry or of its parts. */
 function decayedValue(key: string, value: Buffer): Buffer {
   const hash = crc32(Buffer.from(key, "latin1"));

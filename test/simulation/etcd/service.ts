@@ -15,7 +15,7 @@ import type { EtcdServers } from "../../../src/storage/log/etcd/client/channel.t
 import { method } from "../../../src/storage/log/etcd/client/requests.ts";
 import { type Network, Pipe } from "../network.ts";
 import type { Actor, World } from "../world.ts";
-import { answer, watch } from "./api.ts";
+import { answer, isAppend, watch } from "./api.ts";
 import { EtcdStore } from "./store.ts";
 
 const headerBytes = 100;
@@ -30,6 +30,8 @@ export class EtcdService {
   readonly members: ("up" | "down" | "silent")[] = ["up", "up", "up"];
   /** Until then etcd has no quorum, and requests wait. */
   stalledUntilMs = 0;
+  /** Until then appends to the log wait, while leases are still renewed. */
+  appendsStalledUntilMs = 0;
   /** Share of the transactions that are executed late, or again. */
   lateShare = 0;
   quotaBytes = 2 ** 31;
@@ -81,6 +83,7 @@ export class EtcdService {
     });
     this.members.fill("up");
     this.lateShare = 0;
+    this.appendsStalledUntilMs = 0;
   }
 }
 
@@ -172,7 +175,10 @@ class Connection {
         throw error;
       }
     };
-    let ms = Math.max(0, etcd.stalledUntilMs - world.nowMs) + world.between(0.2, 3);
+    const isHeld =
+      etcd.appendsStalledUntilMs > world.nowMs && path === method.transaction && isAppend(request);
+    const untilMs = Math.max(etcd.stalledUntilMs, isHeld ? etcd.appendsStalledUntilMs : 0);
+    let ms = Math.max(0, untilMs - world.nowMs) + world.between(0.2, 3);
     if (path === method.transaction && world.chance() < etcd.lateShare) {
       const lateMs = 10 ** world.between(1, 4.2);
       if (world.chance() < 0.7) world.after(ms + lateMs, execute);
