@@ -12,7 +12,7 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { EtcdMembers } from "../../scripts/cluster/etcd.ts";
 import { flagsOf } from "../../scripts/cluster/nodes.ts";
@@ -28,6 +28,7 @@ import {
   type Etcd,
   etcds,
   groups,
+  hasDecay,
   hasOwnEtcd,
   homeOf,
   members,
@@ -40,6 +41,8 @@ const diskMebibytes = { etcd: 1024, node: hasOwnEtcd ? 1280 : 256 };
 
 export class FaultCluster {
   readonly directory: string;
+  /** The nodes that start with `--rebuild-sidecar`. */
+  readonly rebuilding = new Set<string>();
   protected readonly network: Network;
   private readonly supervisor: Services;
   private readonly etcds = new Map<Etcd, EtcdMembers>();
@@ -129,6 +132,7 @@ export class FaultCluster {
       "enable-debug-command": "yes",
       // Less than the data, so that nodes also read from their disks.
       "cache-bytes": "4mb",
+      ...(hasDecay && { "scrub-interval": "5s" }),
       kek: `file:${join(this.directory, "kek")}`,
       announce: `${address}:${clientPort}`,
     };
@@ -137,15 +141,20 @@ export class FaultCluster {
       `CLOCK_OFFSET_FILE=${this.clockFile(name)}`,
     ];
     const words = await this.startWords(name);
+    if (this.rebuilding.has(name)) words.push("--rebuild-sidecar");
     return commandOf([...words, ...flagsOf(flags)], { prefix: ["env", ...environment] });
   }
 
-  protected dataDir(name: string): string {
+  dataDir(name: string): string {
     return this.disk(name);
   }
 
+  stateDir(name: string): string {
+    return join(this.directory, "state", name);
+  }
+
   private directories(name: string): Record<string, string> {
-    return { "data-dir": this.dataDir(name), "state-dir": join(this.directory, "state", name) };
+    return { "data-dir": this.dataDir(name), "state-dir": this.stateDir(name) };
   }
 
   /**
@@ -221,6 +230,11 @@ export class FaultCluster {
   wipe(name: string): void {
     for (const entry of readdirSync(this.disk(name)))
       rmSync(join(this.disk(name), entry), { recursive: true });
+  }
+
+  /** Like `wipe`, but keeps the machine's etcd member. */
+  wipeData(name: string): void {
+    this.wipe(relative(this.directory, this.dataDir(name)));
   }
 
   async stop(): Promise<void> {

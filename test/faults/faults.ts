@@ -8,10 +8,11 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Choices } from "../differential/random.ts";
 import type { FaultCluster } from "./cluster.ts";
+import { Decay } from "./decay.ts";
 import { ask } from "./healing.ts";
 import { machinePorts, partsOf } from "./machines.ts";
 import type { LinkState, Network } from "./network.ts";
-import { directoryEtcd, etcds, groups, hasOwnEtcd, members, nodes } from "./options.ts";
+import { directoryEtcd, etcds, groups, hasDecay, hasOwnEtcd, members, nodes } from "./options.ts";
 import { nodeStates } from "./states.ts";
 
 const all = [...members, ...nodes];
@@ -31,11 +32,14 @@ const refusedErrorsMs = clockErrorsMs.filter((ms) => ms < -60 * minuteMs || ms >
 type Fault = () => Promise<void>;
 
 export class Faults {
+  readonly decay: Decay;
+  /** Resolves when the last corruption has healed, or `decay` has given up. */
+  decayEnded: Promise<void> = Promise.resolve();
   private readonly cluster: FaultCluster;
   private readonly network: Network;
   private readonly choices: Choices;
   private readonly note: (text: string) => void;
-  /** A disk is wiped only if the data of the last wiped one is back. */
+  /** A disk is wiped or corrupted only if the data of the last such disk is back. */
   private wiping = false;
   private hasWrongClock = false;
 
@@ -49,6 +53,7 @@ export class Faults {
     this.network = network;
     this.choices = choices;
     this.note = note;
+    this.decay = new Decay(cluster, network, choices, note);
   }
 
   /**
@@ -103,6 +108,7 @@ export class Faults {
     () => this.fullDisk(),
     () => this.wipe(hasOwnEtcd ? partsOf("data") : members),
     () => this.wipe(nodes),
+    ...Array<Fault>(hasDecay ? 4 : 0).fill(() => this.flipBits()),
     () => this.restart(),
     () => this.handOver(),
     () => this.rotateKey(),
@@ -318,6 +324,17 @@ export class Faults {
     await delay(ms);
     start();
     void this.restored().then(() => {
+      this.wiping = false;
+    });
+  }
+
+  /** The repair overlaps with the next faults. */
+  private async flipBits(): Promise<void> {
+    if (this.wiping) return;
+    this.wiping = true;
+    this.decayEnded = this.decay.strike();
+    void this.decayEnded.then(async () => {
+      await this.restored();
       this.wiping = false;
     });
   }

@@ -6,6 +6,7 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { isStrongroomError } from "../../src/base/errors.ts";
 import { portOffsets } from "../../src/cluster/machines/addresses.ts";
 import { readMemberFile } from "../../src/cluster/machines/member-file.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
@@ -23,12 +24,18 @@ export class MachineCluster extends FaultCluster {
   /** The machines that have lost a member, and must therefore replace themselves. */
   private readonly wiped = new Set<string>();
 
-  protected override dataDir(name: string): string {
+  override dataDir(name: string): string {
     return join(this.disk(name), "data");
   }
 
   private stateOf(name: string): string | undefined {
-    return readMemberFile(new NodeDisk(), `${this.dataDir(name)}-etcd`)?.file.state;
+    try {
+      const read = readMemberFile(new NodeDisk(), `${this.dataDir(name)}-etcd`);
+      return read === null ? undefined : String(read.file.state);
+    } catch (error) {
+      if (!isStrongroomError(error, "MEMBER_FILE_INVALID")) throw error;
+      return "corrupted";
+    }
   }
 
   /** Once the member file exists, `serve` must complete a join that a fault has interrupted. */

@@ -52,6 +52,13 @@ async function loseOneEtcd(number: number): Promise<string[]> {
 }
 
 /** @returns what went wrong. */
+async function offerCorruption(): Promise<string[]> {
+  const { decay } = faults;
+  await decay.strikeBeforeSnapshot();
+  return decay.wrong.length > 0 ? decay.wrong : checkHealing(cluster, network, note);
+}
+
+/** @returns what went wrong. */
 async function round(number: number): Promise<string[]> {
   const clients = new Clients({ choices, marker, hosts, port: clientPort, note });
   const wrong = hasOwnEtcd ? await checkLastingFault(cluster, network, number, note) : [];
@@ -61,7 +68,10 @@ async function round(number: number): Promise<string[]> {
   mkdirSync(results);
   const history = join(results, "history");
   await clients.stop();
-  wrong.push(...(await checkHealing(cluster, network, note)));
+  await faults.decayEnded;
+  wrong.push(...faults.decay.wrong);
+  if (wrong.length === 0) wrong.push(...(await checkHealing(cluster, network, note)));
+  if (wrong.length === 0 && number % 2 === 0) wrong.push(...(await offerCorruption()));
   if (wrong.length === 0 && etcds.length > 1) wrong.push(...(await loseOneEtcd(number)));
   if (wrong.length === 0) wrong.push(...(await compareGroups()));
   if (wrong.length > 0) return wrong;

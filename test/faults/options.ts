@@ -16,6 +16,8 @@ const { values } = parseArgs({
 });
 
 export const durationMs = Number(values.minutes) * 60_000;
+/** A repair among other faults takes longer than a short run lasts. */
+export const hasDecay = durationMs >= 60_000;
 export const seed = Number(values.seed);
 /** The cluster is made by `cluster init`, so etcd has no machines of its own. */
 export const hasOwnEtcd = values["own-etcd"];
