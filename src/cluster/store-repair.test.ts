@@ -77,6 +77,15 @@ test("repair: a leader with a corrupted record hands over, and takes a verified 
   expect(nodes.a.node.metrics().corruption).toEqual([]);
 });
 
+test("repair: a member that a corrupted record halts outside a command is repaired", async () => {
+  const { nodes, corrupt } = await filled("ab");
+  corrupt("b", "x");
+  await unreadable(nodes.b);
+  replicaOf(nodes.b).applier.halt(new StrongroomError("STORE_RECORD_DAMAGED"));
+  await untilEvent(nodes.b, "store-repaired");
+  expect(await unreadable(nodes.b)).toBe("");
+});
+
 test("repair: a new node skips a corrupted sender, which then repairs itself", async () => {
   const { nodes, corrupt, wipe } = await filled();
   corrupt("b", "y");

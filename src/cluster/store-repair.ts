@@ -120,8 +120,10 @@ export function addStoreRepairJob(
   resign: (successor: string) => Promise<void>,
 ): void {
   const { scrubber, state, jobs, node } = replica;
-  // A halted node has its own ways back: see `entry-repair.ts`.
-  const isNeeded = (): boolean => scrubber.isCorrupted && state.fault === null;
+  // `entry-repair.ts` covers a halt in a command, but not one in other work for an entry.
+  const isStuck = (): boolean =>
+    isStrongroomError(state.haltedBy, "STORE_RECORD_DAMAGED") && replica.entryGuard.remedy === null;
+  const isNeeded = (): boolean => scrubber.isCorrupted && (state.fault === null || isStuck());
   const isDue = (): boolean => isNeeded() && replacement.mayBeginRepair;
   const options = { isDue, everyMs: 1000, alarm: "store-repair-waits" };
   jobs.whileServing("store-repair", options, async (signal) => {
