@@ -39,10 +39,6 @@ async function flushInTurn(machines: readonly Machine[]): Promise<void> {
   for (const machine of machines) await command(machine, "checkpoint", (node) => node.checkpoint());
 }
 
-export const decayEtcd: Action = (_, { etcd, world }) => {
-  etcd.decayed ??= world.pick([0, 1, 2]);
-};
-
 export class Decay {
   private readonly cluster: Cluster;
   private readonly flips: Flip[] = [];
@@ -66,8 +62,13 @@ export class Decay {
       "flipped bit in a segment": (machine) => this.flip(machine, "segment"),
       "flipped bit, then a snapshot": ({ group }) => this.flipBeforeSnapshot(group),
       "flipped bit, then a base backup": ({ group }) => this.flipBeforeBase(group),
-      "flipped bits in etcd": decayEtcd,
+      "flipped bits in etcd": () => this.flipInEtcd(),
     };
+  }
+
+  flipInEtcd(): void {
+    const { etcd, world } = this.cluster;
+    etcd.decayed ??= world.pick([0, 1, 2]);
   }
 
   /** True if the machine has a flipped bit that makes it an incomplete copy of the data. */

@@ -12,7 +12,7 @@ import { Finding } from "./world.ts";
 /** How long a pending write may keep a key readable after its deadline. */
 const overdueMsMax = 1000;
 const readsPerLease = 8;
-/** A stall hides other faults, so most runs have none. */
+/** A stall hides other faults, so it is rare among them. */
 const stallShare = 0.015;
 
 type Command = [name: string, ...args: string[]];
@@ -78,7 +78,8 @@ export class ExpiryClients {
     const running: Promise<void>[] = [];
     while (cluster.isFaulty) {
       await cluster.world.sleep(cluster.world.between(0, 1500));
-      running.push(this.hold().catch((error) => cluster.world.fail(error)));
+      const stalls = cluster.world.chance() < stallShare;
+      running.push(this.hold(stalls).catch((error) => cluster.world.fail(error)));
     }
     await Promise.all(running);
   }
@@ -90,7 +91,8 @@ export class ExpiryClients {
       : this.clients.send(leader, ...command);
   }
 
-  private async hold(): Promise<void> {
+  /** @param stalls - True if etcd holds back appends from just before the deadline. */
+  async hold(stalls: boolean): Promise<void> {
     const { cluster } = this.group;
     const { world } = cluster;
     const commands = world.pick(kinds);
@@ -105,8 +107,7 @@ export class ExpiryClients {
       if (cluster.isFaulty) await this.read(lease, commands);
     });
     await at(-(10 ** world.between(-1, 2.5)));
-    if (cluster.isFaulty && world.chance() < stallShare)
-      reads.push(this.readInStall(lease, commands));
+    if (cluster.isFaulty && stalls) reads.push(this.readInStall(lease, commands));
     else if (cluster.isFaulty && world.chance() < 0.7) await this.renew(lease, commands);
     await Promise.all(reads);
   }

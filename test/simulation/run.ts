@@ -9,7 +9,6 @@ import { backupActions } from "./backup/actions.ts";
 import { addGuests, checkBackups } from "./backup/checks.ts";
 import { Clients, secret } from "./clients.ts";
 import { Cluster } from "./cluster.ts";
-import { decayEtcd } from "./decay.ts";
 import { encrypt, migrateDuringFaults, restartWith } from "./encryption.ts";
 import { ExpiryClients } from "./expiry-clients.ts";
 import { disasters, faults, riskyDisasters, spaceFaults } from "./faults.ts";
@@ -76,8 +75,6 @@ function drawActions(cluster: Cluster, clients: Clients[]): { general: Named[]; 
     for (const [name, scene] of scenes) general.push([name, poison.actionOf(scene, clients)]);
   }
   if (plan.hasDecay) general.push(...some(cluster.decay.faults, 0.7));
-  if (plan.hasMigration && plan.mode !== "hostile")
-    general.push(["flipped bits in etcd", decayEtcd]);
   if (plan.hasBackup) general.push(...some(backupActions(cluster), 0.7));
   return { general, special: some(special[plan.mode], 0.6) };
 }
@@ -138,6 +135,8 @@ async function script(cluster: Cluster, scene: string | null): Promise<void> {
         world.fail(new Finding("plaintext", "a request to etcd"));
     };
   for (const machine of cluster.machines) machine.levelMax = world.pick([1, 2, 2]);
+  // Only the beginning of such a run has unencrypted entries.
+  if (plan.hasMigration && plan.mode !== "hostile") cluster.decay.flipInEtcd();
   if (plan.hasHomes) await runWithHomes(cluster, clients, () => inject(cluster, clients), scene);
   else await runWithOneEtcd(cluster, clients);
   for (const { name, disk } of cluster.machines)
@@ -162,11 +161,12 @@ async function runWithOneEtcd(cluster: Cluster, clients: Clients[]): Promise<voi
   // Without any store, the loss of etcd is the loss of the database.
   for (const { process, node } of cluster.machines)
     if (process !== null && node !== null) await world.ask(process, () => node.checkpoint(), 5000);
+  // A restored copy runs at a later time, at which its keys could not be compared.
+  const leases = plan.hasBackup ? [] : groups.map((one, n) => new ExpiryClients(one, clients[n]));
+  if (world.chance() < 0.3) await leases.at(0)?.hold(true);
   const working = clients.flatMap((one) =>
     Array.from({ length: clientsPerGroup }, () => one.work()),
   );
-  // A restored copy runs at a later time, at which its keys could not be compared.
-  const leases = plan.hasBackup ? [] : groups.map((one, n) => new ExpiryClients(one, clients[n]));
   working.push(...leases.map((one) => one.work()));
   if (queues !== null) working.push(queues.work().catch((error) => world.fail(error)));
   if (search !== null) working.push(search.work().catch((error) => world.fail(error)));
