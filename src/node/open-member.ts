@@ -126,7 +126,6 @@ export class MemberOpening {
         return null;
       });
       if (replica === null) continue;
-      this.closers.push(() => scrubKeyringFile(replica.node));
       await this.release();
       const entrance = await this.entrance(replica, copyFrom).catch((error) => {
         this.replacement.openingFailed(error);
@@ -247,6 +246,8 @@ export class MemberOpening {
     this.onGroup(replica);
     const parts = { ...node.cluster, trust: this.trust, logSince: service.waiting?.logSince ?? 0 };
     const membership = new Membership(replica, cluster, parts, encryption, changed);
+    // Until now, the node could replace the file with the group's newer document.
+    this.closers.push(() => scrubKeyringFile(node));
     this.closers.push(() => membership.stop());
     this.closers.push(watchWork(node));
     service.waiting = null;
