@@ -8,6 +8,7 @@ import {
   caughtUp,
   examineOnly,
   openWithBackup,
+  replicaOf,
   statusOf,
 } from "../../backup/write/testing/rig.ts";
 import { decodeKeyObject, encodeKeyObject } from "../../formats/backup/key.ts";
@@ -23,6 +24,7 @@ import {
   untilBlocked,
   untilState,
 } from "../testing/erasing.ts";
+import { OldBackups } from "./backups.ts";
 
 const minuteMs = 60_000;
 
@@ -61,7 +63,10 @@ test("backup: a clock that is refused does not make the older backups expire", a
   await untilState(node, id, "expiring");
   const right = clock.nowMs();
   const wrong = vi.spyOn(clock, "nowMs").mockReturnValue(right + 400 * 1440 * minuteMs);
-  await pause(10_000);
+  await pause(1000);
+  const replica = replicaOf(node);
+  const [cycle] = replica.erasures.list("ended");
+  expect(await new OldBackups(replica).areGone(cycle)).toBe(false);
   expect(statusOf(node).oldestMs).toBe(oldestMs);
   expect((await examineOnly(objects.objects)).text).toContain("secret");
   wrong.mockRestore();
