@@ -155,3 +155,17 @@ test.for([
   expect(Math.abs((await aheadMs(leader)) - 3 * dayMs)).toBeLessThan(500);
   expect(leader.alarms).toEqual([]);
 });
+
+test.for([400, -400])(
+  "group time: two nodes resume after a weekend, although one clock is %d days off",
+  async (days) => {
+    const { cluster, aheadMs } = await started("a", "b", "c");
+    await cluster.stop();
+    Object.assign(cluster.errorsMs, { a: 3 * dayMs, b: days * dayMs });
+    await cluster.add("a", "b");
+    await pause(35_000);
+    const leader = await leaderOf(cluster.nodes);
+    expect(await leader.run("set", "k", "v")).toBe(ok);
+    expect(Math.abs((await aheadMs(leader)) - 3 * dayMs)).toBeLessThan(3000);
+  },
+);

@@ -271,6 +271,8 @@ export class Membership implements ClusterRole {
   /** True if this node refuses writes for a local reason, such as its disk or its clock. */
   private get refusesWrites(): boolean {
     const { writeRefusal } = this.replica;
+    // Each new leader would begin the wait for a second clock again, so it would never end.
+    if (isStrongroomError(writeRefusal, "NODE_CLOCK_UNCONFIRMED")) return false;
     return writeRefusal !== null && !isShortage(writeRefusal);
   }
 
