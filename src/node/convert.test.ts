@@ -248,3 +248,13 @@ test("attach: the log loses its manifest first, and then stays deleted", async (
     },
   });
 });
+
+test("attach: a copy from before it does not serve in the member's place", async () => {
+  const disk = new MemoryDisk();
+  await (await openTestNode(disk)).node.close();
+  const old = disk.fork({ kind: "kept" });
+  await convert("attach", disk);
+  for (const [path, bytes] of disk.contents())
+    if (path.endsWith("/data.json")) old.replaceFile(path, bytes);
+  await expect(openTestNode(old)).rejects.toThrow("DATA_DIR_ROLLED_BACK");
+});

@@ -91,13 +91,14 @@ async function dropOwnLog(stopped: StoppedNode, continuesBackup: boolean): Promi
   let replica: Replica | null = null;
   if (found === null || !isMember(disk, dataDir, found.document)) {
     replica = await stopped.withLog(continuesBackup);
+    // No earlier copy has this entry, so none can serve alone if the member's volume is missing.
+    await replica.notePosition();
     if (continuesBackup) await completeBackup(replica);
     await flushAs(replica, firstGeneration);
     await replica.log.close();
     disk.unlink(`${keyringGroup(dataDir).log}/${manifestName}`);
     disk.syncDirectory(keyringGroup(dataDir).log);
   }
-  stopped.forgetPosition();
   tidyLog(stopped.system);
   return replica;
 }

@@ -268,7 +268,7 @@ export class KnownData {
     });
   }
 
-  /** A cluster member has no position here, because a recovery may discard its last entries. */
+  /** For a member that is detached, whose data need not continue that of an earlier single node. */
   forgetPosition(): void {
     if (this.record?.position !== undefined) this.write({ ...this.record, position: undefined });
   }
