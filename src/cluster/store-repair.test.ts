@@ -213,6 +213,54 @@ test.for(["MANIFEST", ".segment"])(
   },
 );
 
+test.for(["MANIFEST", ".segment"])("repair: a store that has lost a %s heals", async (suffix) => {
+  const { nodes, start, diskOf } = await filled("ab");
+  await nodes.b.node.close();
+  const disk = diskOf("b");
+  disk.unlink(storeOf(disk).find(([path]) => path.endsWith(suffix))?.[0] as string);
+  await untilEvent(await start("b"), "store-repaired");
+  expect(await unreadable(nodes.b)).toBe("");
+});
+
+test("repair: a follower that halts at a corrupted record reports it, and its repair", async () => {
+  const { nodes, corrupt } = await filled("ab");
+  corrupt("b", "x");
+  await nodes.b.node.engine.evictAll();
+  // The second read of a large segment takes longer than the node stays halted.
+  vi.spyOn(replicaOf(nodes.b).store, "requireIntact").mockImplementation(function* () {
+    for (;;) yield 1;
+  });
+  await nodes.a.run("append", "x", "!");
+  await untilEvent(nodes.b, "store-repaired");
+  expect(eventsOf(nodes.b)).toEqual(expect.arrayContaining(["halted", "store-corrupted"]));
+  expect(await unreadable(nodes.b)).toBe("");
+});
+
+test("repair: a member that has reached its daily limit does not hold up another", async () => {
+  const { nodes, corrupt } = await filled();
+  await replicaOf(nodes.b).node.scrubFile.save({ repairedMs: Math.floor(Date.now()) });
+  corrupt("b", "x");
+  await unreadable(nodes.b);
+  await until(() => problemOf(nodes.b).includes("STORE_REPAIR_LIMIT"));
+  corrupt("c", "y");
+  await unreadable(nodes.c);
+  await untilEvent(nodes.c, "store-repaired");
+  expect(await unreadable(nodes.c)).toBe("");
+});
+
+test("repair: a corrupted leader hands over to a version that cannot verify", async () => {
+  const { nodes, corrupt } = await filled("ab");
+  const { scrubber } = replicaOf(nodes.b);
+  vi.spyOn(scrubber, "status", "get").mockReturnValue(undefined as never);
+  vi.spyOn(scrubber, "verdictFor").mockImplementation(() => {
+    throw new StrongroomError("PEER_BEHIND");
+  });
+  corrupt("a", "x");
+  await unreadable(nodes.a);
+  await until(() => nodes.b.node.cluster?.leads === true);
+  expect([await unreadable(nodes.a), await unreadable(nodes.b)]).toEqual(["x", ""]);
+});
+
 test("repair: a store that does not open for another reason is refused", async () => {
   const { nodes, start, diskOf } = await filled("ab");
   await nodes.b.node.close();

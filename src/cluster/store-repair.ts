@@ -30,6 +30,17 @@ const reportMs = 60_000;
 /** How long a verified node may take to apply the last entry of the node that repairs. */
 const catchUpMsMax = 10_000;
 
+/**
+ * The failures of a start that a copy repairs. A start needs a few records, such as those of the
+ * users, and a file system check removes files whose metadata is corrupted.
+ */
+const openingCodes = [
+  ...checksumCodes,
+  "STORE_RECORD_DAMAGED",
+  "STORE_FILE_MISSING",
+  "STORE_MANIFEST_MISSING",
+] as const;
+
 /** Starts a verification of the node's store, or reports on it. See `Scrubber.verdictFor`. */
 export const verifyStoreCall = definePeerCall(
   "verify-store",
@@ -104,6 +115,12 @@ function requireTurn(node: NodeSystem, log: ClusterLog, peers: readonly Peer[]):
   const limit = limitOf(node);
   if (limit !== null) throw limit;
   for (const { member, status } of peers) {
+    // A member that has to wait for a day, or for a new disk, must not hold up the others.
+    const problems = [
+      status?.writesRefused,
+      ...(status?.failingJobs ?? []).map((job) => job.problem),
+    ];
+    if (problems.some((text) => text?.includes("[STORE_REPAIR_LIMIT]"))) continue;
     const isCorrupted = (status?.scrub?.corruptedSegments ?? 0) > 0;
     const hasJoined = status?.state === "serving" && !status.cluster?.cutOff;
     if (hasJoined && !(isCorrupted && member.nodeId < log.self.nodeId)) continue;
@@ -135,7 +152,12 @@ export function addStoreRepairJob(
     const members = fit.map(({ member }) => member);
     const source = await firstIntact(node, members, isOver);
     if (isOver()) return;
-    if (source instanceof StrongroomError) throw source;
+    if (source instanceof StrongroomError) {
+      // Version 1.0.0-rc.2 cannot verify its store, but can most likely serve every key.
+      const older = fit.find(({ status }) => status !== null && status.scrub === undefined);
+      if (older !== undefined) await resign(older.member.incarnation);
+      throw source;
+    }
     await resign(source.incarnation);
     // Another member may have begun its repair during the verification.
     requireTurn(node, log, await peersOf(node, log));
@@ -158,6 +180,8 @@ export class StoreReplacement {
   private catchUpUntilMs: number | null = null;
   private failedOpenings = 0;
   private hadData = false;
+  /** True if a log entry has needed a corrupted record of the present store. */
+  private hasHalted = false;
   /** The repairs that have not finished, and the monotonic time of the next one. */
   private attempts = { count: 0, nextMs: 0 };
 
@@ -184,14 +208,24 @@ export class StoreReplacement {
    * @throws the error, unless a copy would be the remedy.
    */
   openingFailed(error: unknown): void {
-    // A start needs a few records, such as those of the users and the slots.
-    const isCorrupted = isStrongroomError(error, ...checksumCodes, "STORE_RECORD_DAMAGED");
+    const isCorrupted = isStrongroomError(error, ...openingCodes);
     if (!isCorrupted || this.corruption !== null) throw error;
     if (++this.failedOpenings < 2) return;
     this.failedOpenings = 0;
     this.corruption = error;
     this.isRepair = true;
     reportCorruption(this.system, new StrongroomError("STORE_DAMAGED", error.detail));
+  }
+
+  /**
+   * Call with a replica that is about to be reopened. If it has halted at a corrupted record, it
+   * takes a copy before the scrubber has confirmed anything, which must not hide a failing disk.
+   */
+  closing({ state: { haltedBy }, scrubber }: Replica): void {
+    if (this.hasHalted || !isStrongroomError(haltedBy, "STORE_RECORD_DAMAGED")) return;
+    this.hasHalted = true;
+    if (scrubber.findings.length === 0)
+      reportCorruption(this.system, new StrongroomError("STORE_DAMAGED", haltedBy.detail));
   }
 
   /** The error with which a node waits whose store does not open. */
@@ -242,9 +276,11 @@ export class StoreReplacement {
     const { scrubFile, clock, alarm, audit } = this.system;
     // A node that began without data may have a new disk.
     const earlierMs = this.hadData ? scrubFile.record.repairedMs : 0;
-    const repairedMs = this.isRepair ? Math.floor(clock.nowMs()) : earlierMs;
+    const isRepaired = this.isRepair || (this.hasHalted && corrupted.length === 0);
+    const repairedMs = isRepaired ? Math.floor(clock.nowMs()) : earlierMs;
     await scrubFile.save({ ...neverScrubbed, corrupted, repairedMs });
-    if (!this.isRepair) return;
+    this.hasHalted = false;
+    if (!isRepaired) return;
     this.isRepair = false;
     this.attempts = { count: 0, nextMs: 0 };
     audit.note({ event: "node", what: "repair" });

@@ -115,6 +115,7 @@ export class MemberOpening {
     const former = this.view.service?.replica;
     // The group that this call replaces may have failed at an entry that other nodes have applied.
     let copyFrom = former?.entryGuard.copyFrom ?? 0;
+    if (former !== undefined) this.replacement.closing(former);
     for (;;) {
       await closeAll(this.closers.splice(this.kept));
       removeLeftovers(system, receivedName);
