@@ -125,8 +125,9 @@ groups:
         annotations:
           summary: 'Store segments are corrupted or unreadable'
           description: 'Keep the directory. A cluster member repairs itself; `strongroom health` says what it waits for. See docs/operations/corruption.md'
+      # A start can find and repair corruption before the first scrape.
       - alert: StrongroomCorruptionFound
-        expr: 'increase(strongroom_alarms_total{event=~"store-corrupted|store-repaired|log-entry-corrupted"}[1h]) > 0'
+        expr: '(strongroom_alarms_total{event=~"store-corrupted|store-repaired|log-entry-corrupted"} > 0 and ignoring(event) strongroom_uptime_seconds < 3600) or increase(strongroom_alarms_total{event=~"store-corrupted|store-repaired|log-entry-corrupted"}[1h]) > 0'
         for: 0m
         labels:
           severity: warning
@@ -446,6 +447,23 @@ groups:
         annotations:
           summary: 'The node reaches no leader, so its clients are not served'
           description: 'Check that most machines run, or most members of an external etcd. `strongroom cluster doctor` shows more. See docs/operations/cluster.md'
+      - alert: StrongroomLeaderUnreachable
+        expr: 'increase(strongroom_alarms_total{event="leader-unreachable"}[1h]) > 0'
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The node has handed over leadership because no follower could reach it'
+          description: 'Check its peer port and the firewalls. `strongroom cluster doctor` shows whether it is still unreachable'
+      # A machine from `cluster init` exits instead, which StrongroomNodeDown reports.
+      - alert: StrongroomSuperseded
+        expr: 'strongroom_alarms_total{event="superseded"} > 0 and ignoring(event, state) strongroom_state{state="serving"} == 0'
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The group has been recovered elsewhere, so this node has stopped serving'
+          description: 'Send its clients to the recovered group, and keep its data directory. See docs/operations/recovery.md'
       - alert: StrongroomNodeMissing
         expr: 'strongroom_cluster_nodes < 2 or strongroom_cluster_nodes < max_over_time(strongroom_cluster_nodes[1h])'
         for: 5m

@@ -70,6 +70,23 @@ const cases: readonly Case[] = [
   ["RedisReplicaDropped", 6, { 'strongroom_alarms_total{event="redis-replica-dropped"}': event }],
   ["BackupDisturbed", 6, { 'strongroom_alarms_total{event="backup-new-timeline"}': event }],
   ["CorruptionFound", 6, { 'strongroom_alarms_total{event="store-corrupted"}': event }],
+  [
+    "CorruptionFound",
+    2,
+    {
+      'strongroom_alarms_total{event="store-repaired"}': always(1),
+      strongroom_uptime_seconds: "10+60x90",
+    },
+  ],
+  ["LeaderUnreachable", 6, { 'strongroom_alarms_total{event="leader-unreachable"}': event }],
+  [
+    "Superseded",
+    2,
+    {
+      'strongroom_alarms_total{event="superseded"}': always(1),
+      'strongroom_state{state="serving"}': always(0),
+    },
+  ],
   ["StoreDamaged", 6, { strongroom_store_damaged_segments: event }],
   ["NotEncrypted", 61, { strongroom_encryption_enabled: always(0) }],
   [
