@@ -155,7 +155,9 @@ test("recover: the store is enough, without etcd's files and keys.json", { timeo
   await Promise.all([a.kill(), joined.kill()]);
 });
 
-test("a machine that finds a recovery in its backup stops for good", { timeout }, async () => {
+test("a machine that finds a recovery in its backup stops until overruled", {
+  timeout,
+}, async () => {
   const machine = new Machine({ ...shared, backup: temporaryFolder() });
   machine.environment.KEK = kek;
   await machine.init().says();
@@ -170,4 +172,8 @@ test("a machine that finds a recovery in its backup stops for good", { timeout }
   renameSync(lost, machine.folder);
   await machine.start("serve").fails("MACHINE_SUPERSEDED");
   expect([machine.process.printed, machine.file.state]).toEqual(["", "superseded"]);
+  const again = ["cluster", "recover", "--lost", "none", "--yes"];
+  await machine.start(...again).fails("MACHINE_SUPERSEDED");
+  await machine.start(...again, "--ignore-backup").says();
+  expect(await machine.call("SET", "the other one was a copy", "1")).toBe("OK");
 });

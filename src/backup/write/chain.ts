@@ -15,9 +15,10 @@ import { recordDigest, recordSaltBytes, sealRecord } from "../../formats/backup/
 import { keyBytes } from "../../platform/crypto/primitives.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import { writeTimelineRow } from "../timeline-row.ts";
-import { authorOf } from "./author.ts";
+import { authorOf, freshMsMax } from "./author.ts";
 import { type Scope, uploadDeadlineMs } from "./context.ts";
 import { openSessions } from "./sessions.ts";
+import { successorBeside } from "./successor.ts";
 import type { Timeline } from "./timeline.ts";
 import { keksOfKeyring, wrapKey } from "./wrapped-keys.ts";
 
@@ -102,14 +103,30 @@ export class Chain {
     }
   }
 
+  /** True if this writer has added no record for as long as a recovery waits. */
+  private get wasSilent(): boolean {
+    const { monotonicMs, context } = this.scope;
+    return this.own !== null && monotonicMs - context.destination.appendedMs > 2 * freshMsMax;
+  }
+
+  /** A recovery with its own timeline causes no conflict, and the next record would hide it. */
+  private async requireNoSuccessor(): Promise<void> {
+    const { scope, timeline, progress } = this;
+    const { replica } = scope.context;
+    const looking = successorBeside(replica, scope.reader, timeline.place, progress.timeMs);
+    if ((await scope.abortable(looking)) !== null)
+      throw new StrongroomError("BACKUP_CONFLICT", "a recovery has started another timeline");
+  }
+
   private async put(content: Content, writerEpoch: number, key: Buffer): Promise<void> {
     const { scope, timeline } = this;
     const { primitives, random } = scope.context.replica.node;
     const { place } = timeline;
+    const isPaused = (): boolean => scope.monotonicMs - this.appendedMs > 2 * uploadDeadlineMs;
+    if (!isPaused() && this.wasSilent) await this.requireNoSuccessor();
     // The key is zeroed once the scope is aborted.
     scope.signal.throwIfAborted();
-    if (scope.monotonicMs - this.appendedMs > 2 * uploadDeadlineMs)
-      throw new StrongroomError("BACKUP_CONFLICT", "the writer was paused");
+    if (isPaused()) throw new StrongroomError("BACKUP_CONFLICT", "the writer was paused");
     const number = timeline.number + 1;
     const salt = random.public(recordSaltBytes);
     const header = { ...place, number, previous: timeline.digest, writerEpoch, salt };

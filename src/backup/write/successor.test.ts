@@ -29,11 +29,11 @@ async function group(options: Partial<NodeOptions> = {}) {
   await caughtUp(a);
   await until(() => c.node.status().appliedIndex === a.node.status().appliedIndex);
   await c.node.close();
-  const recoverElsewhere = async (): Promise<TestNode> => {
+  const recoverElsewhere = async (ignoresBackup = false): Promise<TestNode> => {
     const elsewhere = new TestCluster();
     elsewhere.disks.set("c", (cluster.disks.get("c") as MemoryDisk).fork({ kind: "kept" }));
     const survivor = await start("c", elsewhere, new MemoryObjects(destination.objects), {});
-    await recover(survivor, {});
+    await recover(survivor, { ignoresBackup });
     await survivor.node.joined;
     await survivor.run("set", "k", "recovered");
     await caughtUp(survivor);
@@ -69,6 +69,36 @@ test("successor: a running group stops as soon as it reaches the backup again", 
     1,
     ["recovery-needed", "log-continued"],
   ]);
+});
+
+test.each(["running", "restarted"])(
+  "successor: a survivor that was behind the backup stops a %s group",
+  async (kind) => {
+    const rig = await group({ recoveryWaitMs: 33_000 });
+    const { destination, cluster, a, b } = rig;
+    await a.run("set", "k", "only in the backup");
+    await caughtUp(a);
+    destination.fault = () => "down";
+    if (kind === "restarted") for (const one of [b, a]) await cluster.kill(one);
+    await pause(45_000);
+    await (await rig.recoverElsewhere(true)).node.close();
+    expect(timelinesIn(destination.objects)).toHaveLength(2);
+    destination.fault = () => null;
+    await untilWaiting(kind === "running" ? [a, b] : [await rig.start("a")], "LOG_LOST");
+  },
+);
+
+test("successor: the timeline of a live group's clone never stops it later", async () => {
+  const { destination, a, b, start, recoverElsewhere } = await group();
+  await a.run("set", "k", "2");
+  await caughtUp(a);
+  await recoverElsewhere(true);
+  expect(timelinesIn(destination.objects)).toHaveLength(2);
+  await closeAll([b, a]);
+  await pause(45_000);
+  const returned = await start("a");
+  await caughtUp(returned);
+  expect(await returned.run("set", "k", "3")).toBe("+OK\r\n");
 });
 
 test("successor: a clone that takes the timeline of a live group does not stop it", async () => {

@@ -8,15 +8,47 @@
 import { StrongroomError } from "../../base/errors.ts";
 import { stopLogOf } from "../../cluster/directory-guard.ts";
 import type { Author } from "../../formats/backup/content.ts";
+import type { TimelineName } from "../../formats/backup/names.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 import { describeAuthor } from "../read/authorship.ts";
 import { readTimelineRow } from "../timeline-row.ts";
-import { isRecovering } from "./author.ts";
-import { isUnreadable, type Reader, type ReadRecord, readAuthor } from "./writer-epochs.ts";
+import { freshMsMax, isRecovering } from "./author.ts";
+import {
+  isUnreadable,
+  type Reader,
+  type ReadRecord,
+  readAuthor,
+  readableHeads,
+} from "./writer-epochs.ts";
+
+function succeeds({ node }: BackupReplica, author: Author): boolean {
+  const { historyId, generation } = node.keeper.document;
+  return historyId !== "" && author.historyId === historyId && author.generation > generation;
+}
+
+/**
+ * A survivor that was behind the backup starts a timeline of its own. So does a clone of a running
+ * group, so such a timeline counts only if it began while the group's own one was silent.
+ * @param lastMs - The time of the last record in the group's own timeline.
+ * @throws DESTINATION_*, KEK_*.
+ */
+export async function successorBeside(
+  replica: BackupReplica,
+  reader: Reader,
+  own: TimelineName,
+  lastMs: number,
+): Promise<Author | null> {
+  const { node } = replica;
+  const isInSilence = (ms: number): boolean => ms > lastMs + freshMsMax && ms <= node.clock.nowMs();
+  if (node.cluster === null || isRecovering(node) || !isInSilence(node.clock.nowMs())) return null;
+  for (const { author } of await readableHeads(reader, own.group, own.timeline))
+    if (succeeds(replica, author) && isInSilence(author.origin?.timeMs ?? 0)) return author;
+  return null;
+}
 
 /**
  * @param head - The head of the group's own timeline.
- * @returns its author, if that node has the group's history in a later generation.
+ * @returns a node that has continued the group's history in a later generation, or null.
  * @throws DESTINATION_*, KEK_*.
  */
 export async function successorIn(
@@ -27,14 +59,13 @@ export async function successorIn(
   const { node } = replica;
   const row = readTimelineRow(replica);
   if (node.cluster === null || isRecovering(node) || typeof row === "string") return null;
-  if (head.header.writerEpoch <= row.writerEpoch) return null;
+  const beside = () => successorBeside(replica, reader, head.header, head.content.timeMs);
+  if (head.header.writerEpoch <= row.writerEpoch) return beside();
   const author = await readAuthor(reader, head).catch((error) => {
     if (!isUnreadable(error)) throw error;
     return null;
   });
-  const { historyId, generation } = node.keeper.document;
-  const isSameHistory = historyId !== "" && author?.historyId === historyId;
-  return isSameHistory && author.generation > generation ? author : null;
+  return author !== null && succeeds(replica, author) ? author : beside();
 }
 
 /**

@@ -23,7 +23,7 @@ import {
   recordDigest,
 } from "../../formats/backup/record.ts";
 import type { Primitives } from "../../platform/crypto/primitives.ts";
-import { headNumberOf, type Lister } from "../read/listing.ts";
+import { headNumberOf, type Lister, timelinesOf } from "../read/listing.ts";
 
 const callsAtOnceMax = 8;
 
@@ -162,6 +162,25 @@ export async function readAuthor(reader: Reader, record: ReadRecord): Promise<Au
   const { content } = isWriterEpoch ? record : await readRecord(reader, header, header.writerEpoch);
   if (content.kind === "writer-epoch") return content.author;
   throw new StrongroomError("BACKUP_OBJECT_DAMAGED", recordName(header, header.writerEpoch));
+}
+
+/**
+ * The heads of a group's timelines, with their authors. It omits those that these KEKs cannot
+ * authenticate, because a copy may use other KEKs, and anyone may have written the rest.
+ * @param except - The id of a timeline to omit.
+ * @throws DESTINATION_*, KEK_*.
+ */
+export async function readableHeads(reader: Reader, group: number, except = "") {
+  const heads: (ReadRecord & { readonly author: Author })[] = [];
+  await forAll(await timelinesOf(reader, group), async (name) => {
+    try {
+      const head = name.timeline === except ? null : await readHead(reader, name);
+      if (head !== null) heads.push({ ...head, author: await readAuthor(reader, head) });
+    } catch (error) {
+      if (!isUnreadable(error)) throw error;
+    }
+  });
+  return heads;
 }
 
 /**

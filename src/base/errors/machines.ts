@@ -96,7 +96,8 @@ export const machineErrors = {
     kept: "its files are kept, but the cluster lacks any writes that it has accepted since",
     todo:
       "move its data directory aside, and run `strongroom cluster join` with a token from the " +
-      "recovered cluster",
+      "recovered cluster; if that cluster was only a copy, stop it and all machines, and run " +
+      "`strongroom cluster recover --lost OTHERS --ignore-backup` here",
   },
   MACHINE_MEMBER_LOST: {
     retryable: false,
@@ -117,6 +118,14 @@ export const machineErrors = {
     todo:
       "if two machines work, use `cluster join --replace` instead; otherwise, stop all other " +
       "machines, and name each of them in --lost",
+  },
+  RECOVERY_STILL_WRITING: {
+    retryable: false,
+    what: "another machine is still writing the backup, so the cluster is running without this one",
+    kept: "no data was changed",
+    todo:
+      "repair the network, or switch the other machines off; if this machine is a copy, or they " +
+      "cannot be stopped, give it another --backup and add --ignore-backup",
   },
   RECOVERY_UNFINISHED: {
     retryable: false,

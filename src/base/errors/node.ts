@@ -51,9 +51,9 @@ export const nodeErrors = {
     what: "the write needs the key's old value, but its stored record is corrupted",
     kept: "the write was not logged, and no key was changed",
     todo:
-      "restore the corrupted file from a backup (`strongroom verify` names it), or discard the " +
-      "old " +
-      "value: SET replaces it, DEL deletes it (but not in the last minute before it expires)",
+      "in a cluster, try again after the node has repaired itself; otherwise restore a backup, " +
+      "or discard the old value: SET replaces it, DEL deletes it (but not in the last minute " +
+      "before it expires)",
   },
   SCRIPT_ENGINE_DAMAGED: {
     retryable: false,

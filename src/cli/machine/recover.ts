@@ -17,6 +17,7 @@ import { refuseOwnLog, requireData } from "../../node/directory-kind.ts";
 import { askPort, probePort } from "../../platform/net/port-probe.ts";
 import type { MemberFile } from "../../replica/api/machine-api.ts";
 import { confirmed } from "../admin/call.ts";
+import { requireSilentBackup } from "./backup-silence.ts";
 import { panics } from "./etcd-process.ts";
 import type { Host } from "./host.ts";
 import { inspectData, keksOfData, newAuthority } from "./init.ts";
@@ -64,7 +65,9 @@ async function check(host: Host, program: string, lost: string): Promise<void> {
     const advice = "without it, run `cluster detach` and `cluster init` on the newest data";
     throw new StrongroomError("CONFIG_INVALID", `${host.etcdDir} has no member file; ${advice}`);
   }
-  if (file.state === "removed" || file.state === "superseded") throw retirementOf(host);
+  // Only the operator can know that the supposed successor was a copy.
+  const isSuperseded = file.state === "superseded" && host.request.options.ignoreBackup !== true;
+  if (file.state === "removed" || isSuperseded) throw retirementOf(host);
   requireData(host.context.disk, host.settings["data-dir"]);
   refuseOwnLog(host.context.disk, host.settings["data-dir"]);
   const { stderr } = spawnSync(program, ["salvage"], { env: {}, encoding: "utf8" });
@@ -72,6 +75,7 @@ async function check(host: Host, program: string, lost: string): Promise<void> {
     throw new StrongroomError("ETCD_PROGRAM_MISSING", `${program} lacks the command \`salvage\``);
   if (!isRepeated(file, lost)) await requireLost(host, lost);
   confirmed(host.request.options, warning);
+  if (!isRepeated(file, lost)) await requireSilentBackup(host);
 }
 
 /** Lets the node recover the log and stop, without admitting clients. */
