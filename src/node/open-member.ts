@@ -5,6 +5,7 @@
  * @module
  */
 
+import { isRecovering } from "../backup/write/author.ts";
 import { requireNoNewerBackup } from "../backup/write/recovery.ts";
 import { requireCurrentSoleVoter, requireNoSuccessor } from "../backup/write/start.ts";
 import { assert } from "../base/assert.ts";
@@ -269,6 +270,8 @@ export class MemberOpening {
 
 /** True if the group has other nodes, running or not. Founders may not have enrolled yet. */
 async function hasOtherNodes({ node, machine }: Replica): Promise<boolean> {
+  // A survivor that waited for the clocks of lost machines would stop with its backup incomplete.
+  if (isRecovering(node)) return false;
   if (machine.appliedIndex === 0 && (node.options.founders ?? 1) > 1) return true;
   const known = (await node.cluster?.root.nodes()) ?? [];
   return known.some(({ nodeId }) => nodeId !== node.identity.id);
