@@ -178,6 +178,21 @@ test("repair: an outdated store stays if the only other one is corrupted", async
   expect(await unreadable(nodes.b)).toBe("");
 });
 
+test("repair: a long verification survives the loss of some of its polls", async () => {
+  const { nodes, corrupt } = await filled("ab");
+  const polls = new Map<string, number>();
+  vi.spyOn(replicaOf(nodes.a).scrubber, "verdictFor").mockImplementation((id) => {
+    const count = (polls.get(id) ?? 0) + 1;
+    polls.set(id, count);
+    if (count % 10 > 6) throw new StrongroomError("PEER_UNREACHABLE");
+    return count < 20 ? count / 20 : "intact";
+  });
+  corrupt("b", "x");
+  await unreadable(nodes.b);
+  await untilEvent(nodes.b, "store-repaired");
+  expect(polls.size).toBe(1);
+});
+
 test("repair: a version that cannot verify serves an outdated node, but no repair", async () => {
   const { cluster, nodes, start, settle, corrupt } = await filled("ab");
   const at = cluster.peers.at.bind(cluster.peers);

@@ -7,7 +7,7 @@
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
-import { exponentialBackoff } from "../base/retry.ts";
+import { exponentialBackoff, type RetryPolicy, retry } from "../base/retry.ts";
 import { waitUntil } from "../base/wait-until.ts";
 import { definePeerCall } from "../replica/api/peer-call.ts";
 import { neverScrubbed } from "../replica/api/scrub-file.ts";
@@ -26,6 +26,8 @@ const pollMs = (polls: number): number => Math.min(10 * polls, 1000);
 /** The pause after the beginning of a repair whose copy fails. */
 const attemptBackoff = exponentialBackoff(1000, 3_600_000);
 const answerMsMax = 10_000;
+/** The longest outage of the other node for which a verification is not given up. */
+const outageMsMax = 300_000;
 const reportMs = 60_000;
 /** How long a verified node may take to apply the last entry of the node that repairs. */
 const catchUpMsMax = 10_000;
@@ -58,10 +60,19 @@ export const verifyStoreCall = definePeerCall(
  */
 async function verifyAt(node: NodeSystem, member: Member, isOver: () => boolean): Promise<void> {
   const id = node.random.public(16).toString("hex");
-  let reportedMs = node.clock.monotonicMs();
+  const beganMs = node.clock.monotonicMs();
+  let reportedMs = beganMs;
   await waitUntil(node, { pollMs }, async () => {
-    if (isOver() || node.stopping()) throw new StrongroomError("NODE_STOPPING");
-    const verdict = await node.peers.atNode(member, verifyStoreCall, id);
+    // A new request would start at the first segment, so an outage may last as long as that costs.
+    const policy: RetryPolicy = {
+      backoff: pollMs,
+      deadlineMs: Math.min(outageMsMax, node.clock.monotonicMs() - beganMs),
+      retryIf: (error) => isStrongroomError(error, "PEER_UNREACHABLE"),
+    };
+    const verdict = await retry(node, policy, () => {
+      if (isOver() || node.stopping()) throw new StrongroomError("NODE_STOPPING");
+      return node.peers.atNode(member, verifyStoreCall, id);
+    });
     if (verdict === "corrupted") throw new StrongroomError("STORE_DAMAGED");
     if (verdict === "intact") return true;
     if (node.clock.monotonicMs() - reportedMs < reportMs) return false;
