@@ -8,6 +8,7 @@ import { KnownData } from "../../src/node/known-database.ts";
 import type { Cluster, Group } from "./cluster.ts";
 import type { Machine } from "./machine.ts";
 import { type Action, command } from "./operator.ts";
+import { poisoned } from "./poison.ts";
 import { Finding } from "./world.ts";
 
 /** Enough bytes around a flipped bit to include ciphertext or a checksum. */
@@ -148,7 +149,8 @@ export class Decay {
         this.cluster.world.fail(new Finding("corruption copied", `${machine.name}: ${flip.path}`));
       this.affected.add(machine);
     }
-    if (event === "store-corrupted" && !this.affected.has(machine))
+    // A poison imitates a corrupted record, which the node must report like a real one.
+    if (event === "store-corrupted" && !this.affected.has(machine) && !detail.includes(poisoned))
       this.cluster.world.fail(new Finding("false alarm", `${machine.name}: ${detail}`));
     return event === "halted" && this.affected.has(machine) && /_RECORD_DAMAGED/.test(detail);
   }

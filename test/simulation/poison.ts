@@ -25,7 +25,7 @@ const kept: CrashVariant = { kind: "kept" };
 const lost: CrashVariant = { kind: "dropped" };
 const aloneMsMax = 20_000;
 /** The detail of the errors that a poison throws. */
-const poisoned = "poisoned";
+export const poisoned = "poisoned";
 /** Share of ordinary pushes in which the kernel writes the progress file, or a node is killed. */
 const writebackShare = 0.02;
 const killShare = 0.002;
