@@ -3,9 +3,11 @@
 // @module-tag virtual-time
 
 import { expect, test } from "vitest";
+import { caughtUp, openWithBackup, replicaOf } from "../backup/write/testing/rig.ts";
 import type { Clock } from "../base/ports.ts";
 import { openTestNode, type TestNode } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { MemoryObjects } from "../platform/testing/memory-objects.ts";
 import { pause, until } from "../platform/testing/wait.ts";
 
 const refused = ({ node }: TestNode): string => node.status().writesRefused ?? "";
@@ -49,4 +51,14 @@ test("status: an old copy of the data is reported until the clock is trusted", a
   expect(second.node.engine.settings.set("clock", "trusted")).toBeNull();
   expect(refused(second)).toBe("");
   await second.node.close();
+});
+
+test("status: a closed replica does not read the backup's rows from its store", async () => {
+  const subject = await openWithBackup(new MemoryDisk(), new MemoryObjects());
+  await caughtUp(subject);
+  await subject.node.engine.evictAll();
+  await subject.node.close();
+  // A member can close a replica before it has ever needed these rows.
+  Object.assign(replicaOf(subject).databases.backup, { rows: null });
+  expect(subject.node.status().backup?.timeline).toBe("");
 });

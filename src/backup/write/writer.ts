@@ -277,7 +277,9 @@ export class BackupWriter implements GroupBackup {
     const { objects, counts } = context;
     const { timeline } = leaderBackup?.known ?? {};
     const { progress = null, bases = [], base = null } = timeline ?? {};
-    const row = replica.machine.midEntry ? "none" : readTimelineRow(replica);
+    // A member reports on its closed replica until it has opened the next one.
+    const needsClosedStore = replica.state.isStopping && replica.databases.backup.knownSize === 0;
+    const row = replica.machine.midEntry || needsClosedStore ? "none" : readTimelineRow(replica);
     const state = base === null ? "starting" : timeline?.needsBase ? "gap" : "current";
     const newestMs = base === null ? 0 : (progress?.gapFrom?.timeMs ?? progress?.timeMs ?? 0);
     return {
