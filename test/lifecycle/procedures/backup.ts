@@ -67,7 +67,8 @@ export async function restore(operator: Operator): Promise<void> {
 export async function drill(operator: Operator): Promise<void> {
   const { cluster, writer } = operator;
   const timelines = selecting(await currentTimelines(cluster));
-  const line = `backup drill ${timelines} --work-dir ${cluster.site.directory} --json`;
-  const { keys } = JSON.parse(await operator.run(line, { offline: true }));
+  // With --json, the command would show no progress, so a long drill would seem to hang.
+  const line = `backup drill ${timelines} --work-dir ${cluster.site.directory}`;
+  const keys = Number(/restored (\d+) keys/.exec(await operator.run(line, { offline: true }))?.[1]);
   assert(keys >= writer.keyCount, `the drill restored ${keys} of ${writer.keyCount} keys`);
 }
