@@ -6,7 +6,7 @@
  */
 
 import { physicalBytes } from "../../formats/codec/record.ts";
-import { type ScanSource, scanPage } from "../../replica/records/complete-scan.ts";
+import { type ScanSource, scanPage } from "../../replica/read/complete-scan.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { Args } from "../../state/commands/args.ts";
 import { look } from "../../state/commands/look.ts";

@@ -8,7 +8,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { readInternalLocally } from "../../replica/api/call.ts";
-import { scanPage } from "../../replica/records/complete-scan.ts";
+import { scanPage } from "../../replica/read/complete-scan.ts";
 import type { SearchRow } from "../../replica/shared/erasure-rows.ts";
 import { queueKeyName } from "../../state/acl/queue-actions.ts";
 import { Catalog } from "../../state/commands/queues/catalog.ts";
