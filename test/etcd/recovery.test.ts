@@ -275,9 +275,15 @@ async function unencrypted(cluster: EtcdNodes): Promise<TestNode[]> {
   return nodes;
 }
 
+/** Until its watch has reported the stop, the node would ask the other one to leave. */
+async function removeStopped({ cluster }: TestNode["node"], nodeId: string): Promise<void> {
+  await until(() => !cluster?.members.some((one) => one.alive && one.nodeId === nodeId));
+  await cluster?.remove(nodeId);
+}
+
 /** Removes the stopped node b, migrates node a to encryption, and stops it. */
 async function finishMigration({ node }: TestNode): Promise<void> {
-  await node.cluster?.remove("b");
+  await removeStopped(node, "b");
   await node.keys.bootstrap(fresh());
   await node.keys.enableStorage(fresh());
   await node.keys.startRewrite(fresh(), 0, 0);
@@ -290,7 +296,7 @@ test("recovery: a node that has missed the start of a migration takes part", asy
   const cluster = new EtcdNodes(etcd);
   const [a, b] = await unencrypted(cluster);
   await b.node.close();
-  await a.node.cluster?.remove("b");
+  await removeStopped(a.node, "b");
   await a.node.keys.bootstrap(fresh());
   await count([a], 5);
   await a.node.close();
