@@ -56,6 +56,8 @@ export class Leadership {
     this.runningTime = new RunningTime(replica.node.clock);
     replica.role.follow(this.notLeader());
     log.onChange(() => {
+      // A leader that is handing over must not refuse the writes that it has already accepted.
+      if (log.leads) return;
       // The error for writes identifies the current leader.
       if (replica.state.clientRefusal !== null && replica.state.waitReason === null && !this.ends)
         replica.role.follow(this.notLeader());

@@ -54,6 +54,8 @@ interface MembershipParts {
 
 export class Membership implements ClusterRole {
   joinsAt = 0;
+  /** True once the node has begun to shut down, so that it leaves elections to the others. */
+  isLeaving = false;
   readonly logSince: number;
   readonly leadership: Leadership;
   readonly contact: LeaderContact;
@@ -107,6 +109,7 @@ export class Membership implements ClusterRole {
     this.leadership = new Leadership(replica, log, encryption);
     log.deferElections(
       () =>
+        this.isLeaving ||
         replica.executor.waiting ||
         this.refusesWrites ||
         replica.search.isRebuilding ||
@@ -378,6 +381,11 @@ export class Membership implements ClusterRole {
     return (
       this.log.leads && this.replica.state.clientRefusal === null && (this.cutOff || this.isExpired)
     );
+  }
+
+  /** See `ClusterView.isHandingOver`. */
+  get isHandingOver(): boolean {
+    return this.log.leads && this.replica.state.clientRefusal !== null && !this.cutOff;
   }
 
   /** True while this node is applying log entries. */

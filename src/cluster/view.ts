@@ -131,6 +131,9 @@ export class MemberView implements ClusterMembership {
   get isStalled(): boolean {
     return this.membership?.isStalled === true;
   }
+  get isHandingOver(): boolean {
+    return this.membership?.isHandingOver === true;
+  }
   get isMaster(): boolean {
     return this.membership?.contact.isLeader === true;
   }
@@ -308,6 +311,7 @@ export class MemberView implements ClusterMembership {
   }
 
   async stepAside(): Promise<void> {
+    if (this.membership !== null) this.membership.isLeaving = true;
     await this.service?.replica.backup?.finish();
     if (this.service !== null) await whileLogResponds(this.service.replica, this.resign());
   }

@@ -3,6 +3,8 @@
  * @module
  */
 import { resolve } from "node:path";
+import { finishClients } from "../servers/redis/server/clean-stop.ts";
+import { keepAliveTime } from "../platform/process/scheduler.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { TurnQueue } from "../base/turn-queue.ts";
 import { listenOn, type Sockets } from "../servers/net/listen.ts";
@@ -150,6 +152,7 @@ export class Listeners {
   close(): Promise<void> {
     this.isClosed = true;
     return this.turns.run(async () => {
+      if (this.open.size > 0) await finishClients(this.server.redis, keepAliveTime);
       await Promise.all([...this.open].map((listener) => listener.close()));
     });
   }

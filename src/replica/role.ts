@@ -52,9 +52,11 @@ export class Role {
     this.deps.proposer.hold(false);
   }
 
-  /** Refuses new writes from clients, and lets pending ones finish. Idempotent. */
+  /** Refuses new writes from clients, lets pending ones finish, and ends all waits. Idempotent. */
   handOver(error: StrongroomError): void {
-    if (this.state.clientRefusal === null) this.state.change({ kind: "hand-over", error });
+    if (this.state.clientRefusal !== null) return;
+    this.state.change({ kind: "hand-over", error });
+    this.deps.engine.blocked.moveAll();
   }
 
   /**

@@ -186,6 +186,28 @@ test("groups: a blocked client learns of a move, also during CLIENT PAUSE", asyn
   for (const one of [waiting, other]) one.disconnect();
 });
 
+test("groups: a moving slot loses no element that is popped for a blocked client", async () => {
+  const workers = [1, 2, 3, 4].map(() => connect(true));
+  const taken: number[] = [];
+  const working = workers.map(async (worker) => {
+    const next = async () => Number((await worker.brpop("{bar}jobs", 0))?.[1]);
+    for (let job = await next(); job !== -1; job = await next()) taken.push(job);
+    worker.disconnect();
+  });
+  let pushed = 0;
+  let isMoving = true;
+  const pushing = [1, 2].map(async () => {
+    while (isMoving) await client.lpush("{bar}jobs", pushed++);
+  });
+  for (const [from, to] of ["01", "10"])
+    await ask(cluster.nodes[0], "move", "--from", from, "--to", to, "--slots", "5061");
+  isMoving = false;
+  await Promise.all(pushing);
+  await client.lpush("{bar}jobs", ...workers.map(() => -1));
+  await Promise.all(working);
+  expect(taken.sort((one, other) => one - other)).toEqual([...Array(pushed).keys()]);
+});
+
 test("groups: an import gives each group its keys and changes", { tags: "redis8" }, async () => {
   const peer = await startPeer("redis8", ["--repl-diskless-sync-delay", "0"]);
   const source = new Redis({ port: peer.port });

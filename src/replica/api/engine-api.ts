@@ -95,6 +95,11 @@ export interface Client {
   /** Reports that this client's blocking command has blocked. */
   parked?(): void;
   /**
+   * Called instead of a reply if a wait has ended with `moved` or `closed`. The command has had no
+   * effect, and continues its wait if it runs again with these arguments.
+   */
+  moved?(spec: CommandSpec, args: readonly Buffer[]): void;
+  /**
    * Reports the duration of a write, or of a command of a transaction, that the probe selected.
    * @param args - The arguments, valid during the call.
    * @param calls - Number of calls that this sample represents.
@@ -108,10 +113,10 @@ export interface Client {
 
 /**
  * Why a blocked client is unblocked without an element: it timed out, CLIENT UNBLOCK ended the wait
- * with an error, its user may no longer run the command, it disconnected, or another node has to
- * run the command. In the last case, `error` is the reply.
+ * with an error, its user may no longer run the command, it disconnected, the next leader has to
+ * run the command, or another group has to. In the last case, `error` is the reply.
  */
-export type WaitEnd = "timeout" | "error" | "forbidden" | "closed" | { readonly error: string };
+export type WaitEnd = "timeout" | "error" | "forbidden" | "closed" | "moved" | { readonly error: string };
 
 /** The command on which a client is blocked. */
 export interface WaitingCommand {

@@ -49,6 +49,8 @@ export interface ClusterView
    * proposed now would have an unknown outcome. `leads` stays true until a write is overdue.
    */
   readonly isStalled: boolean;
+  /** True while this node accepts no new writes, but can still complete the pending ones. */
+  readonly isHandingOver: boolean;
   /** False if this node has gone 5 s without being such a leader or reaching one. */
   readonly reachesLeader: boolean;
   /**

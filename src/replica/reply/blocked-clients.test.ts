@@ -7,6 +7,7 @@ import { RespWriter } from "../../resp/writer.ts";
 import { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
 import { blpop } from "../../state/commands/lists/blpop.ts";
+import { commands } from "../../state/commands/table.ts";
 import type { Waiter } from "../../state/machine/waiting/waiter.ts";
 import type { Client } from "../api/engine-api.ts";
 import { BlockedClients } from "./blocked-clients.ts";
@@ -80,4 +81,30 @@ test("blocked: a client that is served before the end of its wait gets its eleme
   bench.proposed[0]?.completed(1);
   expect([bench.text, bench.completed, results]).toEqual(["$7\r\nelement\r\n", 1, [false]]);
   expect(bench.blocked.end(bench.client, "error")).toBe(false);
+});
+
+test.each([
+  ["blpop a b 10", "a b 7.5"],
+  ["blpop a 0", "a 0"],
+  ["blmove a b left right 10", "a b left right 7.5"],
+  ["blmpop 10 1 a left", "7.5 1 a left"],
+  ["bzmpop 10 1 a min count 10", "7.5 1 a min count 10"],
+  ["xread count 2 block 10000 streams a 0", "count 2 block 7500 streams a 0"],
+  ["xreadgroup group block c block 10000 streams a >", "group block c block 7500 streams a >"],
+])("blocked: a handover returns %s with its remaining timeout", (line, expected) => {
+  const [name, ...words] = line.split(" ");
+  const found = commands.find((one) => one.name === name) as CommandSpec;
+  const spec = found.blocking?.spec ?? found;
+  const args = Args.of(...words);
+  const waiter = { node: 7n, number: 2, spec, args, parsed: spec.parse(args) } as Waiter;
+  const bench = new Bench(0);
+  const moved = vi.fn();
+  const client = { ...bench.client, moved };
+  bench.blocked.submit(client, spec, 0, args);
+  bench.blocked.moveAll();
+  bench.blocked.park(client, waiter);
+  expect(bench.proposed).toHaveLength(2);
+  vi.advanceTimersByTime(2500);
+  bench.blocked.ended(waiter);
+  expect([moved.mock.calls[0][1].join(" "), bench.text]).toEqual([expected, ""]);
 });

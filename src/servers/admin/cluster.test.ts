@@ -32,6 +32,7 @@ const cluster: ClusterMembership = {
   leader: members[1],
   leads: false,
   isStalled: false,
+  isHandingOver: false,
   hasTakenOver: true,
   groups: null,
   machines: null,

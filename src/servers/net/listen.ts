@@ -21,6 +21,8 @@ import type { CommandSpec } from "../../state/commands/command.ts";
 import type { ClusterAccess } from "../redis/cluster-api.ts";
 import type { ServerOptions, TlsPaths } from "../redis/config/options.ts";
 import type { Engine } from "../redis/engine-api.ts";
+import { finishClients } from "../redis/server/clean-stop.ts";
+import { keepAliveTime } from "../../platform/process/scheduler.ts";
 import { RedisServer } from "../redis/server/server.ts";
 import { type AcceptOptions, Acceptor } from "./accept.ts";
 import { nodeHost } from "./host.ts";
@@ -77,6 +79,8 @@ export interface Listening {
    * @throws StrongroomError SERVER_TLS_INVALID.
    */
   prepareTls(paths: TlsPaths): () => void;
+  /** Stops listening, and closes each connection after its replies. `close` must follow. */
+  drain(): Promise<void>;
   /** Stops listening and closes all connections. */
   close(): Promise<void>;
 }
@@ -131,7 +135,8 @@ export async function listenAt(
 }
 
 class Listeners {
-  readonly servers: Server[] = [];
+  private readonly servers: Server[] = [];
+  private readonly closing: Promise<void>[] = [];
   /** The addon's listening sockets. */
   private readonly native: NativeSocket[] = [];
   private secure: TlsListener | null = null;
@@ -235,15 +240,18 @@ class Listeners {
     }
   }
 
-  async close(): Promise<void> {
+  stopListening(): void {
     for (const file of this.files.splice(0)) file.remove();
     for (const socket of this.native.splice(0)) socket.close(false);
-    const closed = this.servers.map(
-      (server) => new Promise<void>((resolve) => server.close(() => resolve())),
-    );
+    for (const server of this.servers.splice(0))
+      this.closing.push(new Promise((resolve) => server.close(() => resolve())));
+  }
+
+  async close(): Promise<void> {
+    this.stopListening();
     this.acceptor.closeConnections();
     this.secure?.destroy();
-    await Promise.all(closed);
+    await Promise.all(this.closing);
   }
 }
 
@@ -320,8 +328,12 @@ export async function serveRedis(options: ListenOptions): Promise<Listening> {
     redis.close();
     return closed;
   };
+  const drain = (): Promise<void> => {
+    listeners.stopListening();
+    return finishClients(redis, keepAliveTime);
+  };
   const { addresses, port } = listeners;
-  return { redis, addresses, port, prepareTls, close };
+  return { redis, addresses, port, prepareTls, drain, close };
 }
 
 /**

@@ -27,7 +27,7 @@ const idleMsMax = 75_000;
  * iteration. Otherwise every Redis command would wait for the requests of all SQS clients.
  */
 const turnRequestsMax = 4;
-/** At shutdown, requests in flight have this long to complete. */
+/** At shutdown, clients have this long to read their last replies. */
 const drainMsMax = 1000;
 
 const limits = {
@@ -181,6 +181,7 @@ export class SqsListener {
       if (status === 200) this.verified.add(socket);
       const bytes = typeof body === "string" ? Buffer.byteLength(body) : body.length;
       outputGate.assertOpen();
+      if (this.servers.length === 0) response.setHeader("connection", "close");
       response.writeHead(status, { ...headers, "content-length": bytes }).end(body);
     };
     const reader = this.verified.has(socket) ? this.bodies.verified : this.bodies.unverified;
@@ -204,7 +205,7 @@ export class SqsListener {
     const closed = this.servers
       .splice(0)
       .map((server) => new Promise((done) => server.close(done)));
-    this.service.endWaits();
+    await this.service.drain();
     await withTimeout(keepAliveScheduler, drainMsMax, Promise.all(closed), () => {
       for (const socket of this.sockets) socket.destroy();
       return Promise.all(closed);

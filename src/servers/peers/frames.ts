@@ -26,6 +26,8 @@ export const frameTypes = {
   /** Requests a `pong`, to check that the other side is still responding. */
   ping: 6,
   pong: 7,
+  /** Proves that the sender has further peer keys. Payload: one `PeerTls.proof` for each. */
+  proofs: 8,
 } as const;
 export type FrameType = (typeof frameTypes)[keyof typeof frameTypes];
 

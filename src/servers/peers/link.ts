@@ -4,6 +4,8 @@
  * after minutes.
  * @module
  */
+import { timingSafeEqual } from "node:crypto";
+import { type PeerTls, proofBytes } from "./tls.ts";
 import type { TLSSocket } from "node:tls";
 import { StrongroomError } from "../../base/errors.ts";
 import { afterTick } from "../../platform/net/after-tick.ts";
@@ -14,6 +16,7 @@ import { PeerStream, type StreamEvents, type StreamLink } from "./stream.ts";
 const checkMs = 1000;
 /** The connection counts as lost after this many checks without a received byte. */
 const silentChecksMax = 4;
+const proofsBytesMax = 32 * proofBytes;
 
 /** The error codes that Buffer throws for a message that is shorter than expected. */
 const shortErrors = new Set(["ERR_OUT_OF_RANGE", "ERR_BUFFER_OUT_OF_BOUNDS"]);
@@ -37,6 +40,8 @@ export class PeerLink implements StreamLink {
   private lastId = 0;
   private silentChecks = 0;
   private greeted = false;
+  /** The last proofs from the other node. This node may not have their keys yet. */
+  private proofs: Buffer = Buffer.alloc(0);
   /** True once no more streams can be opened. */
   lost = false;
   /** While it returns true, the other node is known to be busy, so its silence is ignored. */
@@ -91,6 +96,22 @@ export class PeerLink implements StreamLink {
     afterTick(this.flush);
   }
 
+  /** Proves to the other node that this one has the keys. Must follow the greeting. */
+  prove(keys: readonly PeerTls[]): void {
+    if (this.socket.destroyed) return;
+    const proofs = keys.map((key) => key.proof(this.socket, this.server !== null));
+    this.send(frameTypes.proofs, 0, ...proofs);
+  }
+
+  /** True if the other node has proven that it has the key. */
+  hasProven(key: PeerTls): boolean {
+    if (this.lost || this.socket.destroyed) return false;
+    const expected = key.proof(this.socket, this.server === null);
+    for (let at = 0; at + proofBytes <= this.proofs.length; at += proofBytes)
+      if (timingSafeEqual(expected, this.proofs.subarray(at, at + proofBytes))) return true;
+    return false;
+  }
+
   forget(stream: number): void {
     this.streams.delete(stream);
   }
@@ -137,7 +158,8 @@ export class PeerLink implements StreamLink {
       this.greeted = true;
       return;
     }
-    if (type === frameTypes.open && this.server !== null) this.accept(this.server, id, payload);
+    if (type === frameTypes.proofs) this.proofs = Buffer.from(payload.subarray(0, proofsBytesMax));
+    else if (type === frameTypes.open && this.server !== null) this.accept(this.server, id, payload);
     // A stream that this side has closed may still receive frames.
     else this.streams.get(id)?.receive(type, payload);
   }

@@ -101,6 +101,39 @@ test("a rotation ends the connections under the old key, and only those", async 
   expect(kept.lost).toBe(true);
 });
 
+test("a connection outlasts rotations if both nodes have proven the new key", async () => {
+  const a = await node("a", 22210);
+  const b = await node("b", 22211);
+  const to = member("b", 22211);
+  const link = await a.linkTo(to);
+  const keys = [key, Buffer.alloc(32, 8), Buffer.alloc(32, 9)];
+  for (const id of [1, 2]) {
+    for (const one of [a, b]) one.keys.set(id, { [id]: keys[id - 1], [id + 1]: keys[id] });
+    for (const one of [a, b]) {
+      await ask(a, to);
+      one.keys.set(id + 1, { [id + 1]: keys[id] });
+    }
+  }
+  expect(await ask(a, to)).toBe("ping");
+  expect(link.lost).toBe(false);
+});
+
+test("a proof of the new key cannot be reflected, or taken from another connection", async () => {
+  const a = await node("a", 22210);
+  const b = await node("b", 22211);
+  const thief = await node("t", 22212);
+  const next = Buffer.alloc(32, 8);
+  const to = member("b", 22211);
+  const [honest, stolen] = await Promise.all([a.linkTo(to), thief.linkTo(to)]);
+  b.keys.set(1, { 1: key, 2: next });
+  await ask(thief, to);
+  const copied = new PeerTls(next).proof(Reflect.get(honest, "socket"), false);
+  stolen.send(frameTypes.proofs, 0, Reflect.get(stolen, "proofs"), copied);
+  await ask(thief, to);
+  b.keys.set(2, { 2: next });
+  await until(() => stolen.lost);
+});
+
 test("a TLS session under an old key cannot be resumed", async () => {
   const b = await node("b", 22211);
   const first = connectTls({ ...new PeerTls(key).client, host, port: 22211 });

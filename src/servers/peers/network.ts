@@ -1,7 +1,8 @@
 /**
  * This node's connections to and from all other nodes of its cluster. They open once the node has
  * its keys, and other components add the services that they offer. Hazard: an old peer key may have
- * leaked, so each connection is closed when the node drops the key used in its handshake.
+ * leaked, so each connection is closed when the node drops the key used in its handshake,
+ * unless the other node has proven that it has the new one.
  * @module
  */
 import { createServer, type Server, type TLSSocket } from "node:tls";
@@ -99,8 +100,13 @@ export class PeerConnections implements PeerNetwork {
 
   /** This group's key with the given name, or null if other nodes may not use it. */
   private ownKey(identity: string): PeerTls | null {
-    const secrets = [...(this.local?.keys.keysOf()?.secrets.values() ?? [])];
-    return secrets.map((one) => this.tlsOf(one)).find((tls) => tls.identity === identity) ?? null;
+    return this.keysOf().find((tls) => tls.identity === identity) ?? null;
+  }
+
+  /** The active key of a group, by default this one, and those that a rotation has added. */
+  private keysOf(group?: number): PeerTls[] {
+    const secrets = this.local?.keys.keysOf(group)?.secrets.values() ?? [];
+    return [...secrets].map((secret) => this.tlsOf(secret));
   }
 
   /** The key for new connections to the nodes of a group; null if this node has none. */
@@ -111,13 +117,19 @@ export class PeerConnections implements PeerNetwork {
   }
 
   private dropOldLinks(): void {
-    for (const [link, identity] of this.accepted)
-      if (this.ownKey(identity) === null) link.end(keyReplaced());
+    for (const [link, identity] of this.accepted) this.checkKey(link, identity);
     for (const [name, { group, node }] of this.remotes) {
-      if (this.activeKey(group)?.identity === node.tls.identity) continue;
+      const active = this.activeKey(group);
+      if (active !== null && node.useKeys(active, this.keysOf(group))) continue;
       this.remotes.delete(name);
       node.close(keyReplaced());
     }
+  }
+
+  private checkKey(link: PeerLink, identity: string): void {
+    const keys = this.keysOf();
+    if (keys.some((key) => key.identity === identity || link.hasProven(key))) link.prove(keys);
+    else link.end(keyReplaced());
   }
 
   private accept(socket: TLSSocket, self: string): void {
@@ -132,7 +144,7 @@ export class PeerConnections implements PeerNetwork {
     const link = new PeerLink(socket, server, () => this.accepted.delete(link));
     const identity = this.handshakes.get(socket) ?? "";
     this.accepted.set(link, identity);
-    if (this.ownKey(identity) === null) link.end(keyReplaced());
+    this.checkKey(link, identity);
     // A handshake can finish after `close`, which waits for all connections.
     if (this.listener === null) link.end(new StrongroomError("NODE_STOPPING"));
   }
@@ -160,7 +172,7 @@ export class PeerConnections implements PeerNetwork {
     const name = `${group} ${nodeId} ${peerAddress}`;
     const node =
       this.remotes.get(name)?.node ??
-      new RemoteNode(tls, this.local.nodeId, { nodeId, ...splitAddress(peerAddress) });
+      new RemoteNode(tls, this.keysOf(group), this.local.nodeId, { nodeId, ...splitAddress(peerAddress) });
     node.isExcused = () => this.isBusy(nodeId);
     this.remotes.set(name, { group, node });
     try {

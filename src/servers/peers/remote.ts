@@ -22,7 +22,10 @@ interface RemoteAddress {
 
 export class RemoteNode {
   private link: PeerLink | null = null;
-  readonly tls: PeerTls;
+  /** The key for new connections. */
+  private tls: PeerTls;
+  /** All current keys of the other node's group. */
+  private keys: readonly PeerTls[];
   /** See `PeerLink.isExcused`. */
   isExcused = (): boolean => false;
   private readonly self: string;
@@ -31,8 +34,9 @@ export class RemoteNode {
   private closedBy: StrongroomError | null = null;
 
   /** @param self - Id of this node. */
-  constructor(tls: PeerTls, self: string, address: RemoteAddress) {
+  constructor(tls: PeerTls, keys: readonly PeerTls[], self: string, address: RemoteAddress) {
     this.tls = tls;
+    this.keys = keys;
     this.self = self;
     this.address = address;
   }
@@ -55,8 +59,18 @@ export class RemoteNode {
     link.isExcused = () => this.isExcused();
     if (this.closedBy !== null) link.end(this.closedBy);
     link.send(frameTypes.greeting, 0, encodeGreeting(this.self, nodeId));
+    link.prove(this.keys);
     this.link = link;
     return link;
+  }
+
+  /** @returns false if the connection must be closed, because its key has been replaced. */
+  useKeys(active: PeerTls, keys: readonly PeerTls[]): boolean {
+    if (active.identity !== this.tls.identity && this.link?.hasProven(active) !== true) return false;
+    this.tls = active;
+    this.keys = keys;
+    this.link?.prove(keys);
+    return true;
   }
 
   /** @param reason - The error for all current and future requests. */

@@ -22,7 +22,10 @@ const version = {
 
 export const handshakeMsMax = 3000;
 
+export const proofBytes = 32;
+
 export class PeerTls {
+  private readonly proofKey: Buffer;
   readonly psk: Buffer;
   readonly identity: string;
 
@@ -31,7 +34,18 @@ export class PeerTls {
     const derive = (use: string): Buffer =>
       createHmac("sha256", sharedKey).update(`strongroom/1/peer/${use}`).digest();
     this.psk = derive("tls");
+    this.proofKey = derive("proof");
     this.identity = derive("name").toString("hex", 0, 16);
+  }
+
+  /**
+   * Proves knowledge of this key on a connection that was opened with an earlier one. It is bound
+   * to the connection (RFC 8446, section 7.5) and to its sender, so it cannot be replayed.
+   */
+  proof(socket: TLSSocket, isServer: boolean): Buffer {
+    const sender = Buffer.from(isServer ? "server" : "client");
+    const binding = socket.exportKeyingMaterial(proofBytes, "EXPERIMENTAL strongroom peer", sender);
+    return createHmac("sha256", this.proofKey).update(binding).digest();
   }
 
   get client(): ConnectionOptions {

@@ -33,12 +33,20 @@ export interface RelayedSession {
   readonly protocol: 2 | 3;
   /** The leader tracks the reads of a client that caches values. */
   readonly tracking: TrackedReads | null;
+  /** True if the client's node understands `RelayEvents.drain`, which 1.0.0-rc.2 does not. */
+  readonly canDrain?: boolean;
 }
 
 /** Receives the events of one relayed client. */
 export interface RelayEvents {
   /** Called once the leader is ready to accept commands. */
   opened(): void;
+  /**
+   * Called when the leader hands over, perhaps more than once. It still answers everything that was
+   * sent. Send nothing more, and close the relay after `answered`.
+   * @param unfinished - The last command, if it is a blocking one that must run again.
+   */
+  drain(unfinished: readonly Buffer[] | null): void;
   /**
    * @param bytes - Replies in protocol format, or parts of them. Valid during the call.
    * @param isWhole - True if they end at a reply boundary.
@@ -60,7 +68,7 @@ export interface RelayEvents {
    * Not called after `close`.
    * @param error - Null if the leader closed this client's connection, as after QUIT or a limit.
    *   CLUSTER_NO_LEADER if no leader was found in time. Any other error means that the leader was
-   *   lost or replaced. With NODE_NOT_LEADER, it has answered every transaction that it ran.
+   *   lost or replaced.
    */
   closed(error: StrongroomError | null): void;
 }

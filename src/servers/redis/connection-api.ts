@@ -47,6 +47,12 @@ export interface Transport {
   flush(): void;
   /** Notifies a relayed client of changed keys, after the replies written so far. */
   changed?(keys: readonly string[] | null): void;
+  /** Asks the node of a relayed client to continue with the next leader. See `RelayEvents.drain`. */
+  drain?(unfinished: readonly Buffer[] | null): void;
+  /** True after `drain`. */
+  readonly isDraining?: boolean;
+  /** Called after a wait, because a command may have ended without a reply. */
+  acknowledge?(): void;
   pause(): void;
   resume(): void;
   /** Closes the socket after all flushed bytes are sent. */

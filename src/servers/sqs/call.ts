@@ -7,7 +7,7 @@
 import { type AuditSubject, queueSubject } from "../../audit/event.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { workKind } from "../../replica/api/activity.ts";
-import { call, readInternal, unlessError } from "../../replica/api/call.ts";
+import { call, readInternal, readInternalLocally, unlessError } from "../../replica/api/call.ts";
 import type { CommandEngine } from "../../replica/api/engine-api.ts";
 import type { QueueCounters } from "../../replica/api/queue-api.ts";
 import type { Value } from "../../resp/values.ts";
@@ -47,6 +47,8 @@ export interface Parts {
   readonly engine: () => CommandEngine;
   /** @throws NODE_STOPPING once the service has closed. */
   readonly requireOpen: () => void;
+  /** False if this node is stopping or is not the leader, so that no receive may wait here. */
+  readonly mayWait: () => boolean;
   readonly polling: Polling;
   readonly host: SqsHost;
   readonly ids: Ids;
@@ -92,7 +94,7 @@ const accesses = new Map(
 const attemptsMax = 100;
 
 /** The parts of a request that actions need besides their parameters. */
-type Context = Pick<SqsRequest, "origin" | "region" | "account" | "isSecure" | "headers">;
+type Context = Pick<SqsRequest, "origin" | "region" | "account" | "isSecure" | "headers" | "waitedMs">;
 
 const withoutTls =
   "with an explicit deny in a resource-based policy: the queue's Policy requires TLS. Connect to " +
@@ -116,6 +118,8 @@ export class Call {
   readonly exchange: Exchange;
   readonly context: Context;
   private readonly permission: QueueAction;
+  /** After the call's own write, this node's data is recent enough even if it no longer leads. */
+  private hasWritten = false;
 
   constructor(
     parts: Parts,
@@ -135,11 +139,13 @@ export class Call {
    * Runs a write on behalf of the caller, and resolves when it is durable and applied.
    * @throws CommandError for an error reply; QUEUE_OUTCOME_UNKNOWN; NODE_STOPPING.
    */
-  write(spec: CommandSpec, args: Args): Promise<Value> {
+  async write(spec: CommandSpec, args: Args): Promise<Value> {
     const { engine, requireOpen } = this.parts;
     const userName = this.caller.user()?.name;
     const options = { userName, late: outcomeUnknown, check: requireOpen };
-    return call(engine(), spec, 0, args, options).then(unlessError);
+    const reply = unlessError(await call(engine(), spec, 0, args, options));
+    this.hasWritten = true;
+    return reply;
   }
 
   /** Like `readInternal`, as the caller's work. @throws CommandError if the action is blocked. */
@@ -147,7 +153,7 @@ export class Call {
     const engine = this.parts.engine();
     const userName = this.caller.user()?.name;
     const command = { name: queueCommandName(this.permission) };
-    return readInternal(engine, (db) => {
+    return (this.hasWritten ? readInternalLocally : readInternal)(engine, (db) => {
       const refusal = userName === undefined ? null : engine.blockOf(command, userName);
       if (refusal !== null) throw new CommandError(refusal);
       const outer = engine.activity.enterCommand(workKind.read, command, userName);

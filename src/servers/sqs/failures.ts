@@ -2,7 +2,7 @@
  * Converts the node's errors into SQS errors. The SDKs retry a request after a 503.
  * @module
  */
-import { StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { noQueue } from "../../state/commands/queues/queue.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import { noSuchQueue, SqsError } from "./errors.ts";
@@ -19,6 +19,11 @@ const corrupted =
 export const isCorruption = (error: unknown): boolean =>
   error instanceof CommandError &&
   /^[^[]*\[(STORE_RECORD_DAMAGED|NODE_RECORD_NEEDED)\]/.test(error.message);
+
+/** True if the request has had no effect, because another node has to run it. */
+export const needsLeader = (error: unknown): boolean =>
+  isStrongroomError(error, "NODE_NOT_LEADER") ||
+  (error instanceof CommandError && error.message.startsWith("CLUSTERDOWN [NODE_NOT_LEADER]"));
 
 /** @returns null for a bug. */
 export function asSqsError(error: unknown): SqsError | null {

@@ -18,12 +18,15 @@ const inFlightMax = 120_000;
 export const isOverLimit = (queue: Queue): boolean =>
   queue.tree.length >= 3 * inFlightMax && queue.counts.inFlight >= inFlightMax;
 
+/**
+ * With `turn`, the receive may proceed and counts as in progress. With `over`, its time has run out
+ * or its client has left. With `moved`, the client's node must make another attempt.
+ */
+type PollEnd = "turn" | "over" | "moved";
+
 interface Waiter {
   readonly countMax: number;
-  /**
-   * True if the receive may proceed and now counts as in progress; false if it returns no messages.
-   */
-  end(hasTurn: boolean): void;
+  end(how: PollEnd): void;
 }
 
 /** The receives waiting on one queue. */
@@ -83,27 +86,24 @@ export class Polling {
     this.changed(name);
   }
 
-  /**
-   * Waits until the receive may proceed, and then acts like `begin`.
-   * @returns false if the time runs out, the exchange ends, or this node loses leadership.
-   */
-  wait(name: string, countMax: number, ms: number, exchange: Exchange): Promise<boolean> {
+  /** Waits until the receive may proceed, and then acts like `begin`. */
+  wait(name: string, countMax: number, ms: number, exchange: Exchange): Promise<PollEnd> {
     return new Promise((resolve) => {
       const line = this.lineOf(name);
-      const end = (hasTurn: boolean): void => {
+      const end = (how: PollEnd): void => {
         if (!line.waiters.delete(waiter)) return;
         cancel();
         assert(this.size > 0, "a waiting receive was not counted");
         this.size--;
-        if (hasTurn) line.pending += countMax;
+        if (how === "turn") line.pending += countMax;
         this.tidy(name, line);
-        resolve(hasTurn);
+        resolve(how);
       };
       const waiter = { countMax, end };
-      const cancel = this.host.later(ms, () => end(false));
+      const cancel = this.host.later(ms, () => end("over"));
       line.waiters.add(waiter);
       this.size++;
-      exchange.onClose(() => end(false));
+      exchange.onClose(() => end("over"));
       this.changed(name);
     });
   }
@@ -128,7 +128,7 @@ export class Polling {
         .catch(() => ({ available: Number.POSITIVE_INFINITY, dueInMs: 0 }));
       for (const waiter of line.waiters) {
         if (available <= line.pending) break;
-        waiter.end(true);
+        waiter.end("turn");
       }
       line.cancelTimer();
       if (line.waiters.size > 0 && dueInMs < Number.POSITIVE_INFINITY)
@@ -137,8 +137,8 @@ export class Polling {
     line.looking = "no";
   }
 
-  /** Lets all waiting receives return without messages. */
+  /** Gives all waiting receives back to their clients' nodes. */
   endAll(): void {
-    for (const { waiters } of this.lines.values()) for (const waiter of waiters) waiter.end(false);
+    for (const { waiters } of this.lines.values()) for (const waiter of waiters) waiter.end("moved");
   }
 }

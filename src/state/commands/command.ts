@@ -202,6 +202,8 @@ export interface Waits<Parsed> {
   keys(parsed: Parsed): readonly Buffer[];
   /** In milliseconds, at most 2^63. 0 means no limit. */
   timeoutMs(parsed: Parsed): number;
+  /** The index of the timeout among the arguments. By default, it is the last one. */
+  timeoutIndex?(parsed: Parsed): number;
   /**
    * Serves the command, either immediately or after a wait. By default, it is served from the first
    * key that has elements.

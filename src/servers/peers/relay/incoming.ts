@@ -18,6 +18,7 @@ import {
   changedHead,
   decodeSession,
   encodeAnswered,
+  encodeDrain,
   partHead,
   repliesHead,
   toLeader,
@@ -35,6 +36,8 @@ class IncomingRelay implements Transport, StreamEvents {
   readonly localAddress: string;
   readonly unix = false;
   readonly fd = -1;
+  isDraining = false;
+  private readonly canDrain: boolean;
   private readonly server: RedisServer;
   private readonly stream: PeerStream;
   private readonly connection: Connection;
@@ -57,6 +60,7 @@ class IncomingRelay implements Transport, StreamEvents {
     this.stream = stream;
     this.address = session.address;
     this.localAddress = session.localAddress;
+    this.canDrain = session.canDrain === true;
     this.connection = addRelayed(server, this, session);
     this.acknowledge();
   }
@@ -85,14 +89,20 @@ class IncomingRelay implements Transport, StreamEvents {
   }
 
   /** Tells the other node when all its commands have been answered. Called after any progress. */
-  private acknowledge(): void {
+  acknowledge(): void {
     const { connection, received } = this;
     if (this.isAbandoned) connection.unblock("closed");
     if (this.answered === received || this.unsent.bytes > 0 || !connection.quiet) return;
     this.answered = received;
     this.stream.send(encodeAnswered(received, connection.session.db));
-    const { relays, cluster, host } = this.server;
-    if (relays && cluster?.view.isStalled === false) host.tick(this.kill);
+    if (this.isDraining && !this.canDrain) this.server.host.tick(this.kill);
+  }
+
+  drain(unfinished: readonly Buffer[] | null): void {
+    if (this.isDraining && unfinished === null) return;
+    this.isDraining = true;
+    if (this.canDrain) this.stream.send(encodeDrain(unfinished));
+    else if (unfinished !== null || this.connection.quiet) this.connection.closeAfterReplies();
   }
 
   private readonly kill = (): void => this.connection.kill();
@@ -167,11 +177,8 @@ class IncomingRelay implements Transport, StreamEvents {
 
   destroy(): void {
     // The client itself stays connected if only the leader has changed.
-    const deposed = this.server.relays;
-    const { idle, ending, output } = this.connection;
-    const code =
-      idle && !ending && output.unreadBytes === 0 ? "NODE_NOT_LEADER" : "PEER_UNREACHABLE";
-    this.stream.close(deposed ? new StrongroomError(code, "not the leader") : null);
+    const deposed = this.server.relays || this.isDraining;
+    this.stream.close(deposed ? new StrongroomError("PEER_UNREACHABLE", "not the leader") : null);
   }
 
   closed(): void {
@@ -183,7 +190,7 @@ class IncomingRelay implements Transport, StreamEvents {
 export function relayService(server: RedisServer): Service {
   return (request, stream) => {
     const session = decodeSession(request);
-    if (!server.relays) return new IncomingRelay(server, session, stream);
+    if (!server.relays && !server.isStopping) return new IncomingRelay(server, session, stream);
     stream.close(new StrongroomError("PEER_UNREACHABLE", "this node is not the leader"));
     return { message: () => {}, closed: () => {} };
   };

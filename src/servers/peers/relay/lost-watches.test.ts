@@ -16,7 +16,7 @@ async function watching(node: "leader" | "follower") {
     return client.transport.sent();
   };
   const reelect = (): void => {
-    pair.views[0].lead(null);
+    pair.views[0].handOver();
     pair.views[0].lead(0);
   };
   await call("watch a");
@@ -61,7 +61,7 @@ test("lost watches: a leader that resigns answers the transactions it has logged
   const { pair, client, call } = await watching("follower");
   client.send(...transaction);
   await pair.deliver();
-  pair.views[0].lead(null);
+  pair.views[0].handOver();
   expect(await call()).toBe(firstRun);
   expect(client.transport.destroyed).toBe(false);
   expect(pair.leader.redis.clients.size).toBe(0);
@@ -70,7 +70,24 @@ test("lost watches: a leader that resigns answers the transactions it has logged
 test("lost watches: a transaction that may have run gets no error", async () => {
   const { pair, client, call } = await watching("follower");
   client.send(...transaction);
-  pair.views[1].lead(1);
+  pair.views[1].failOver();
   expect(await call()).toBe("");
   expect(client.transport.destroyed).toBe(true);
 });
+
+test("watches: after READONLY, the leader runs the reads while a key is watched", async () => {
+  const { pair, call } = await watching("follower");
+  pair.leader.connect().call("set b new");
+  expect(await call("readonly", "get b")).toBe("+OK\r\n$3\r\nnew\r\n");
+  expect(await call("unwatch", "get b")).toBe("+OK\r\n$-1\r\n");
+});
+
+test.each([["discard"], ["unknown", "exec"], ["unknown", "discard"], ["exec now"]])(
+  "watches: those on the leader end with MULTI and %s",
+  async (...commands) => {
+    const { pair, call } = await watching("follower");
+    await call("multi", ...commands);
+    pair.leader.connect().call("set a 0");
+    expect(await call(...transaction)).toBe(firstRun);
+  },
+);

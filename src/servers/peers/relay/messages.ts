@@ -7,6 +7,7 @@
 //                    answered  1 | number of `commands` messages u32 | database u16
 //                    part      2 | parts of replies; more follows
 //                    changed   3 | names of changed keys in JSON, one character per byte; null: all
+//                    drain     4 | null or the words of a command, as in `changed`; needs `canDrain`
 //
 // The first message of the leader is `answered` for 0 messages: it accepts the client.
 /**
@@ -20,7 +21,7 @@ import { databasesMax } from "../../../state/keyspace/encoding-limits.ts";
 import type { RelayedSession, TrackedReads } from "../../redis/cluster-api.ts";
 
 export const toLeader = { commands: 0, session: 1, ended: 2 } as const;
-export const toFollower = { replies: 0, answered: 1, part: 2, changed: 3 } as const;
+export const toFollower = { replies: 0, answered: 1, part: 2, changed: 3, drain: 4 } as const;
 
 /** Larger commands and replies are split, so that other clients need not wait for them. */
 export const pieceBytesMax = 64 * 1024;
@@ -31,6 +32,7 @@ export const endedHead = Uint8Array.of(toLeader.ended);
 export const repliesHead = Uint8Array.of(toFollower.replies);
 export const partHead = Uint8Array.of(toFollower.part);
 export const changedHead = Uint8Array.of(toFollower.changed);
+const drainHead = Uint8Array.of(toFollower.drain);
 
 export function encodeAnswered(count: number, db: number): Buffer {
   const bytes = Buffer.allocUnsafe(7);
@@ -76,6 +78,18 @@ export function decodeChanged(message: Buffer): string[] | null {
   const keys: unknown = JSON.parse(message.toString("utf8", 1));
   if (keys !== null && !isTexts(keys)) throw refused("keys");
   return keys;
+}
+
+export function encodeDrain(unfinished: readonly Buffer[] | null): Buffer {
+  const words = unfinished?.map((word) => word.toString("latin1")) ?? null;
+  return Buffer.concat([drainHead, Buffer.from(JSON.stringify(words))]);
+}
+
+/** @throws PEER_REFUSED; SyntaxError if it is not JSON. */
+export function decodeDrain(message: Buffer): Buffer[] | null {
+  const words = decodeChanged(message);
+  if (words?.length === 0) throw refused("commands");
+  return words?.map((word) => Buffer.from(word, "latin1")) ?? null;
 }
 
 /** @throws PEER_REFUSED; RangeError if the message is too short. */

@@ -17,6 +17,7 @@ import {
   commandsHead,
   decodeAnswered,
   decodeChanged,
+  decodeDrain,
   endedHead,
   sessionHead,
   toFollower,
@@ -106,9 +107,15 @@ export class OutgoingRelay implements Relay, StreamEvents {
 
   /** Called when the leader may have changed. */
   leaderChanged(): void {
-    const { leader } = this.network.view;
+    const { leader, members } = this.network.view;
     const replaced = leader !== null && leader.incarnation !== this.target;
     if (this.stream === null || !replaced) return;
+    // A forced takeover deletes the liveness record of the former leader, but a handover does not.
+    const responds = members.some(({ alive, incarnation }) => alive && incarnation === this.target);
+    if (this.accepted && responds) {
+      this.events.drain(null);
+      return;
+    }
     this.stream.close();
     this.closed(new StrongroomError("PEER_UNREACHABLE", "another node is now the leader"));
   }
@@ -142,6 +149,10 @@ export class OutgoingRelay implements Relay, StreamEvents {
     this.stream?.consumed(bytes.length);
     if (bytes[0] === toFollower.changed) {
       this.events.changed(decodeChanged(bytes));
+      return;
+    }
+    if (bytes[0] === toFollower.drain) {
+      this.events.drain(decodeDrain(bytes));
       return;
     }
     if (!this.accepted) {

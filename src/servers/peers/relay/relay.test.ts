@@ -137,7 +137,10 @@ test("relay: the leader reports changes of the keys that a client has cached", a
   // The cache would miss the changes of another leader.
   for (const view of pair.views) view.lead(1);
   await pair.settle();
-  expect(client.transport.destroyed).toBe(true);
+  const dropAll = ">2\r\n$10\r\ninvalidate\r\n_\r\n";
+  expect(client.transport.sent()).toBe(dropAll);
+  pair.follower.host.advance(1000);
+  expect(client.transport.sent()).toBe(dropAll);
 });
 
 test("relay: a client that tracks prefixes still hears of changes after READWRITE", async () => {
@@ -180,16 +183,14 @@ test("relay: messages never come in the middle of a long reply", async () => {
   expect(sent.replaceAll(message, "")).toBe(`$300000\r\n${"x".repeat(300_000)}\r\n`);
 });
 
-test.each([["set a 1"], ["multi"], ["blpop l 0"]])(
-  "relay: %s closes the client when the leader changes",
+test.each([["set a 1"], ["blpop l 0"]])(
+  "relay: %s closes the client when the leader fails",
   async (command) => {
     const pair = new RelayPair();
     const client = pair.follower.connect();
     client.send(command);
-    if (command.startsWith("set") || command.startsWith("blpop")) await pair.deliver();
-    else await pair.settle();
-    client.transport.sent();
-    for (const view of pair.views) view.lead(1);
+    await pair.deliver();
+    pair.views[1].failOver();
     await pair.settle();
     expect(client.transport.destroyed).toBe(true);
     expect(client.transport.sent()).toBe("");
@@ -254,22 +255,36 @@ test.each([null, 0])("relay: without a leader only the first command waits (%s)"
   expect(pair.leader.engine.pending).toEqual([]);
 });
 
-test("relay: a transaction that began without a leader never runs in parts", async () => {
+test("relay: a transaction needs a leader only at EXEC, and never runs in parts", async () => {
   const pair = new RelayPair();
   for (const view of pair.views) view.lead(null);
   const client = pair.follower.connect();
   const passTime = stopClock();
-  client.send("multi", "incr a");
+  client.send("multi", "incr a", "exec", "multi", "incr a");
   await passTime(pair, 5001);
   let sent = "";
   for (; !sent.includes("CLUSTERDOWN"); sent += client.transport.sent()) await pair.settle();
-  expect(sent).toMatch(/^\+OK\r\n-CLUSTERDOWN/);
+  expect(sent).toMatch(/^\+OK\r\n\+QUEUED\r\n-CLUSTERDOWN .*\r\n\+OK\r\n\+QUEUED\r\n$/);
   for (const view of pair.views) view.lead(0);
-  client.send("incr b", "exec", "get a", "multi", "discard");
+  client.send("exec");
   await pair.settle();
+  expect(client.transport.sent()).toBe("*1\r\n:1\r\n");
+});
+
+test("relay: the transactions of a pipeline do not wait for each other", async () => {
+  const pair = new RelayPair();
+  pair.follower.connect().send(...Array(5).fill(["multi", "incr a", "exec"]).flat());
+  await pair.deliver();
+  expect(pair.leader.engine.pending).toHaveLength(5);
+});
+
+test("relay: EXEC says why the leader has refused a queued command", async () => {
+  const pair = new RelayPair();
+  Object.assign(pair.leader.engine, { isOutOfMemory: true });
+  const client = pair.follower.connect();
+  client.send("multi", "set a 1", "set b 1", "exec", "get a");
   await pair.settle();
-  const replies = client.transport.sent();
-  expect(replies).toMatch(/^(-CLUSTERDOWN .*\r\n){2}\$-1\r\n\+OK\r\n\+OK\r\n$/);
+  expect(client.transport.sent()).toMatch(/^(\+\w+\r\n){3}-EXECABORT .*: OOM .*\r\n\$-1\r\n$/);
 });
 
 test("relay: without a quorum, clients of both nodes get CLUSTERDOWN and stay", async () => {

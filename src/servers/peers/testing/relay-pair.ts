@@ -27,6 +27,7 @@ class FakeView implements ClusterView {
   leader: Member | null = this.members[0] ?? null;
   mayReadLocally = true;
   isStalled = false;
+  isHandingOver = false;
   readonly hasTakenOver = false;
   readonly reachesLeader = true;
   private readonly listeners: (() => void)[] = [];
@@ -35,7 +36,7 @@ class FakeView implements ClusterView {
     this.self = this.members[self];
   }
   get leads(): boolean {
-    return this.leader === this.self;
+    return this.leader === this.self && !this.isHandingOver;
   }
   get isMaster(): boolean {
     return this.leads;
@@ -50,8 +51,18 @@ class FakeView implements ClusterView {
     this.isStalled = isStalled;
     for (const run of this.listeners) run();
   }
+  /** The first step of a handover. `lead` completes it. */
+  handOver(): void {
+    this.isHandingOver = true;
+    for (const run of this.listeners) run();
+  }
+  /** The second node replaces the first one, which has stopped responding. */
+  failOver(): void {
+    this.members[0] = { ...this.members[0], alive: false };
+    this.lead(1);
+  }
   lead(by: number | null): void {
-    this.isStalled = false;
+    this.isStalled = this.isHandingOver = false;
     this.leader = by === null ? null : (this.members[by] ?? null);
     for (const run of this.listeners) run();
   }
@@ -92,10 +103,11 @@ export class RelayPair {
   private access(node: 0 | 1): ClusterAccess {
     const view = this.views[node];
     const relays = new Set<OutgoingRelay>();
+    const other = () => relayService((node === 0 ? this.follower : this.leader).redis);
     const network: RelayNetwork = {
       view,
       noLeaderMs: Number.NEGATIVE_INFINITY,
-      connect: async () => ({ open: (_, request, events) => this.open(request, events) }),
+      connect: async () => ({ open: (_, request, events) => this.open(request, events, other()) }),
       ended: (relay) => relays.delete(relay),
     };
     view.onChange(() => {
@@ -156,6 +168,7 @@ export class RelayPair {
       if (this.frames.length + engine.pending.length > 0) quiet = 0;
       await this.deliver();
       engine.apply();
+      this.follower.engine.apply();
       host.settle();
       this.follower.host.settle();
     }

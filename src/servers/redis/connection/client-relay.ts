@@ -3,10 +3,10 @@
  * Hazard: replies must stay in order. The connection therefore counts the commands that are in
  * flight as one pending write, so that this node's own replies follow theirs.
  *
- * A write that was in flight when the leader was lost may or may not have been executed. In that
- * case the client's connection is closed without a reply, as in a Redis failover. Otherwise the
- * client notices nothing, unless the old leader held a transaction, watched keys or tracked cached
- * values for it.
+ * A leader that hands over answers everything that it was sent, and only then does this node close
+ * the relay. If the leader is lost instead, a write in flight may or may not have been executed, so
+ * the client's connection is closed without a reply, as in a Redis failover.
+ * See docs/decisions/0420-planned-operations.md.
  * @module
  */
 import { isStrongroomError, type StrongroomError } from "../../../base/errors.ts";
@@ -15,25 +15,28 @@ import type { Args } from "../../../state/commands/args.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import type { Relay, RelayEvents, RelayedSession } from "../cluster-api.ts";
 import type { ConnectionServer, PauseReason } from "../connection-api.ts";
-import type { ClientConnection, TableEntry } from "../context.ts";
+import type { ClientConnection, TableEntry, Transaction } from "../context.ts";
 import { showCommand } from "../monitor/monitor.ts";
-import { specFor } from "./command-checks.ts";
-import { interruptedReplies, loseWatches } from "./lost-watches.ts";
+import { mayBlock, specFor } from "./command-checks.ts";
+import { loseWatches } from "./lost-watches.ts";
+import { QueuedReplies } from "./queued-replies.ts";
 
 /** Commands are sent at the end of a tick, or earlier if they reach this size. */
 const collectedBytesMax = 64 * 1024;
-/** Server commands that involve the data or a transaction. */
+/**
+ * The delay after which a client is told once more to drop its cache. node-redis 6.3 still caches a
+ * reply that arrives together with the first message, and no leader would ever invalidate it.
+ */
+const reminderMs = 500;
+/** Server commands that involve the data or the watches. */
 const leaderCommands = new Set([
   "acl|deluser",
   "acl|load",
   "acl|setuser",
   "acl|unblock",
-  "discard",
-  "exec",
   "ft.config|set",
   "memory|usage",
   "migrate",
-  "multi",
   "unwatch",
   "wait",
   "watch",
@@ -50,24 +53,29 @@ export interface RelayedConnection extends ClientConnection {
   resume(from: PauseReason): void;
   /** Pauses the parser until `resume`. */
   pause(reason: PauseReason): void;
+  /** Runs the blocking command again, once the earlier commands have been answered. */
+  repeat(words: readonly Buffer[]): void;
+  /** Passes the replies to the socket. */
+  flush(): void;
 }
 
 export class ClientRelay implements RelayEvents {
   /** True while the leader has not answered all commands. */
   inFlight = false;
+  /** True if the relay closes once it is idle. Until then, the client's next command waits. */
+  isDraining = false;
+  /** True while an EXEC is in flight, which may change the selected database. */
+  executes = false;
   private readonly client: RelayedConnection;
   private readonly server: ConnectionServer;
   private relay: Relay | null = null;
   private isOpen = false;
   private readonly requests = new RequestWriter();
-  /** True if a transaction is open on the leader. */
-  private transaction = false;
+  private readonly queued = new QueuedReplies();
   /** True if the leader is watching keys for the client. */
   private watches = false;
-  /** Counts the commands in flight if they form one unanswered, watched transaction. */
-  private watchedCommands = 0;
-  /** True while an EXEC is in flight, which may change the selected database. */
-  private executes = false;
+  /** True while the leader does not know the prefixes that the client is already tracking. */
+  private missesChanges = false;
   /** The session on the leader. */
   private known: RelayedSession | null = null;
   /** Replies that the client has not read yet. */
@@ -75,6 +83,7 @@ export class ClientRelay implements RelayEvents {
   private refused = false;
   /** Called on the relay's next event. */
   private wake: () => void = () => {};
+  private cancelReminder: () => void = () => {};
 
   constructor(client: RelayedConnection, server: ConnectionServer) {
     this.client = client;
@@ -84,10 +93,14 @@ export class ClientRelay implements RelayEvents {
   /** True if the leader has to run the command. RESET also ends the session there. */
   needs(entry: TableEntry, args: Args): boolean {
     if (entry.name === "reset" && !this.inFlight) this.close();
+    const { transaction, localReads } = this.client.session;
+    if (transaction !== null)
+      return !transaction.aborted && (entry.name === "exec" || (entry.name === "discard" && this.watches));
     if (entry.name === "config|set") return this.changesShared(args);
     if (entry.spec === null) return leaderCommands.has(entry.name);
-    const writes = entry.isWrite || specFor(entry, args) !== entry.spec;
-    return writes || !this.client.session.localReads || !this.server.cluster!.view.mayReadLocally;
+    // A local read could return a value that is older than the WATCH.
+    if (!localReads || this.watches || entry.isWrite) return true;
+    return specFor(entry, args) !== entry.spec || !this.server.cluster!.view.mayReadLocally;
   }
 
   /** True if CONFIG SET names a parameter that all nodes share. */
@@ -97,32 +110,9 @@ export class ClientRelay implements RelayEvents {
     return false;
   }
 
-  /**
-   * Sends a command of an open transaction without any checks, because the leader must also see
-   * invalid commands, which abort the transaction.
-   * @param entry - Null for an unknown command.
-   * @returns false if this node has to run the command itself.
-   */
-  continues(entry: TableEntry | null, args: Args): boolean {
-    if (!this.transaction || entry?.name === "reset" || entry?.name === "quit") return false;
-    this.submit(entry, args);
-    return true;
-  }
-
-  /** True between a MULTI that went to the leader and its EXEC or DISCARD. */
-  get isInTransaction(): boolean {
-    return this.transaction;
-  }
-
-  /**
-   * The error for the command if no leader was found in time, otherwise null. MULTI still succeeds
-   * on this node, but every command of that transaction is refused, even once there is a leader
-   * again. Otherwise the rest of a pipeline would run outside a transaction. On a stalled leader
-   * the transaction can still run, so its commands wait like any others.
-   */
+  /** The error for the command if no leader was found in time, otherwise null. */
   refusal(): string | null {
-    const isLocal = this.client.session.transaction !== null;
-    const refused = this.refused || (isLocal && !this.server.cluster!.view.isStalled);
+    const { refused } = this;
     this.refused = false;
     return refused ? noLeader : null;
   }
@@ -135,7 +125,7 @@ export class ClientRelay implements RelayEvents {
 
   private open(): void {
     this.known = this.present;
-    this.relay = this.server.cluster!.relay(this.known, this);
+    this.relay = this.server.cluster!.relay({ ...this.known, canDrain: true }, this);
   }
 
   private get present(): RelayedSession {
@@ -195,28 +185,76 @@ export class ClientRelay implements RelayEvents {
   }
 
   /** Sends a command. `flush` must be called in the same tick. */
-  submit(entry: TableEntry | null, args: Args): void {
-    const { requests } = this;
-    if (!this.transaction) {
-      this.update();
-      this.endCaching();
-    }
-    // The name precedes `args`.
-    requests.addParsed(args.buffer, args.starts, args.ends, args.first + args.count);
-    if (this.transaction && this.watchedCommands > 0) this.watchedCommands++;
-    else
-      this.watchedCommands =
-        this.watches && !this.inFlight && !this.transaction && entry?.name === "multi" ? 1 : 0;
+  submit(entry: TableEntry, args: Args): void {
+    const { client } = this;
+    this.update();
+    this.endCaching();
+    const { transaction } = client.session;
+    if (transaction !== null) this.submitQueued(transaction, entry.name === "exec");
+    else if (entry.name === "watch") this.watches = true;
+    else if (entry.name === "unwatch") this.watches = false;
     this.begin();
-    if (entry !== null) {
-      // The commands of a transaction have not been checked, and may contain passwords.
-      if (!this.transaction) showCommand(this.server, this.client, entry, args);
-      this.note(entry.name);
-    }
+    showCommand(this.server, client, entry, args);
     // As on the leader, the socket keeps reading, so that it notices when the client disconnects.
-    const mayWait = entry?.spec != null && specFor(entry, args).waits !== undefined;
-    if (mayWait && !this.transaction) this.client.pause("blocked");
-    if (requests.length >= collectedBytesMax) this.flush();
+    if (mayBlock(entry, args)) client.pause("blocked");
+    this.add(args);
+  }
+
+  /** Sends the transaction that this node has queued, ahead of its EXEC or DISCARD. */
+  private submitQueued({ commands, local }: Transaction, isExec: boolean): void {
+    const { client } = this;
+    // Behind other commands in flight, the client gets the leader's replies instead of this node's.
+    if (!this.inFlight) this.queued.expect(commands.length + 1, isExec);
+    // A queued SELECT affects the next command.
+    if (local) client.pause("order");
+    this.requests.add([this.server.table.renames.nameOf("multi")]);
+    for (const { args } of commands) this.add(args);
+    this.executes = true;
+    this.watches = false;
+    client.session.transaction = null;
+    client.refresh();
+  }
+
+  private add({ buffer, starts, ends, first, count }: Args): void {
+    // The name precedes the arguments.
+    this.requests.addParsed(buffer, starts, ends, first + count);
+    if (this.requests.length >= collectedBytesMax) this.flush();
+  }
+
+  /** Ends the watches of a transaction that has failed on this node. */
+  unwatch(): void {
+    if (!this.watches) return;
+    this.watches = false;
+    // The user may not be allowed to run UNWATCH.
+    this.drain(null);
+  }
+
+  drain(unfinished: readonly Buffer[] | null): void {
+    if (unfinished !== null) this.client.repeat(unfinished);
+    this.isDraining = true;
+    this.client.refresh();
+    if (!this.inFlight) this.leave();
+  }
+
+  /** Closes the idle relay. The client's next command opens another one, if it still needs one. */
+  private leave(): void {
+    const wasTracked = this.isOpen || this.missesChanges;
+    if (this.watches) loseWatches(this.client.session);
+    this.close();
+    if (wasTracked) this.renewTracking();
+    this.client.resume("leader");
+    this.wake();
+  }
+
+  /** Makes a tracking client drop its cache, because the next leader does not know its keys. */
+  renewTracking(): void {
+    const { session, relayed } = this.client;
+    const hasPrefixes = session.tracking?.mode === "broadcast" && !session.localReads;
+    this.missesChanges = hasPrefixes && !relayed && this.server.relays && !this.ready();
+    this.changed(null);
+    if (session.tracking === null) return;
+    this.cancelReminder();
+    this.cancelReminder = this.server.host.later(reminderMs, () => this.changed(null));
   }
 
   /** Called when the client closes its side while a command may be blocked on the leader. */
@@ -232,17 +270,6 @@ export class ClientRelay implements RelayEvents {
     this.known = { ...(this.known as RelayedSession), tracking: { ...tracking, caching: null } };
   }
 
-  /** Tracks the client's transaction state. */
-  private note(name: string): void {
-    if (name === "multi") this.transaction = true;
-    else if (name === "watch") this.watches = true;
-    else if (this.transaction && (name === "exec" || name === "discard")) {
-      if (name === "discard") this.watchedCommands = 0;
-      this.executes = true;
-      this.transaction = this.watches = false;
-    } else if (name === "unwatch" && !this.transaction) this.watches = false;
-  }
-
   flush(): void {
     const { relay, requests } = this;
     if (relay === null || requests.length === 0) return;
@@ -252,6 +279,8 @@ export class ClientRelay implements RelayEvents {
 
   opened(): void {
     this.isOpen = true;
+    if (this.client.session.watches.length > 0) loseWatches(this.client.session);
+    if (this.missesChanges) this.renewTracking();
     this.client.resume("leader");
     this.wake();
   }
@@ -262,8 +291,9 @@ export class ClientRelay implements RelayEvents {
 
   replies(bytes: Buffer, isWhole: boolean): void {
     this.unread += bytes.length;
-    this.watchedCommands = 0;
-    if (this.client.forward(bytes, isWhole)) this.drained();
+    const rest = this.queued.left > 0 ? this.queued.remove(bytes) : bytes;
+    if (rest === null) this.client.kill();
+    else if (this.client.forward(rest, isWhole)) this.drained();
   }
 
   changed(keys: readonly string[] | null): void {
@@ -279,6 +309,7 @@ export class ClientRelay implements RelayEvents {
     }
     this.inFlight = this.executes = false;
     client.completed(1);
+    if (this.isDraining) this.leave();
     this.wake();
   }
 
@@ -290,33 +321,22 @@ export class ClientRelay implements RelayEvents {
   }
 
   closed(error: StrongroomError | null): void {
-    // Otherwise the client's cached values would become stale without notice.
-    const tracks = this.isOpen && this.client.session.tracking !== null;
-    if (isStrongroomError(error, "NODE_NOT_LEADER")) this.failWatchedTransaction();
-    const holdsState = this.inFlight || this.transaction || tracks;
-    if (this.watches) loseWatches(this.client.session);
-    this.relay = null;
-    this.isOpen = this.watches = false;
-    this.unread = 0;
-    if (error === null || holdsState) this.client.kill();
-    else {
-      this.refused = isStrongroomError(error, "CLUSTER_NO_LEADER");
-      this.client.resume("leader");
+    this.refused = isStrongroomError(error, "CLUSTER_NO_LEADER");
+    if (error !== null && !this.inFlight && !(this.refused && this.missesChanges)) {
+      this.leave();
+      return;
     }
+    this.client.flush();
+    this.client.kill();
     this.wake();
-  }
-
-  /** Answers a watched transaction that reached the leader after it had resigned. */
-  private failWatchedTransaction(): void {
-    if (this.watchedCommands === 0 || this.transaction) return;
-    this.replies(interruptedReplies(this.watchedCommands - 2), true);
-    this.answered(this.client.session.db);
   }
 
   /** Ends the session on the leader, as RESET and closing the connection do. */
   close(): void {
     this.relay?.close();
     this.relay = null;
-    this.isOpen = this.inFlight = this.transaction = this.watches = false;
+    this.unread = 0;
+    this.isOpen = this.inFlight = this.isDraining = this.watches = this.missesChanges = false;
+    this.client.refresh();
   }
 }

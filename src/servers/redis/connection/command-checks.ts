@@ -46,9 +46,14 @@ export function specFor({ spec }: TableEntry, args: Args): CommandSpec {
   return blocking?.isMeant(args) === true ? blocking.spec : spec!;
 }
 
+/** True for a data command that waits if it finds nothing. */
+export function mayBlock(entry: TableEntry, args: Args): boolean {
+  return entry.spec !== null && specFor(entry, args).waits !== undefined;
+}
+
 /** True for an EXEC without writes. It has no log entry, so the engine replies immediately. */
 export function isReadingExec({ name }: TableEntry, { transaction }: Session): boolean {
-  return transaction !== null && name === "exec" && !transaction.writes;
+  return transaction !== null && name === "exec" && !transaction.writes && !transaction.aborted;
 }
 
 /** True for an EXEC that copies values. Its estimate must see the client's earlier writes. */
@@ -135,6 +140,10 @@ const sessionCommands = new Set([
   "subscribe",
 ]);
 
+function mayBeQueued({ flags, name }: TableEntry, isRelayed: boolean): boolean {
+  return !flags.has("no_multi") && !(isRelayed && sessionCommands.has(name));
+}
+
 const debugRefused =
   "ERR DEBUG command not allowed. If the enable-debug-command option is set to " +
   '"local", you can run it from a local connection, otherwise you need to set this option ' +
@@ -173,9 +182,9 @@ export function rejectReason(
   if (entry.server?.refusal !== undefined) return entry.server.refusal;
   if (needsPassword(server.users, session) && !entry.flags.has("no_auth"))
     return "NOAUTH Authentication required.";
-  const notInMulti =
-    entry.flags.has("no_multi") || (client.relayed && sessionCommands.has(entry.name));
-  if (session.transaction !== null && notInMulti)
+  // The client's node has already accepted it, and the next commands must not run on their own.
+  if (client.relayed && entry.name === "multi") return null;
+  if (session.transaction !== null && !mayBeQueued(entry, client.relayed || server.relays))
     return "ERR Command not allowed inside a transaction";
   const moment = session.transaction === null ? "run" : "queue";
   const denied =
@@ -203,11 +212,12 @@ export function rejectReason(
  * Subscriptions do not count towards the limit, although Redis gives them the flag "denyoom".
  */
 function lacksMemory(
-  { engine }: ConnectionServer,
+  { engine, relays }: ConnectionServer,
   { commands }: Transaction,
   { name, flags, spec }: TableEntry,
   args: Args,
 ): boolean {
+  if (relays) return false;
   if (name === "exec") return commands.some((one) => scriptLacksMemory(engine, one.spec, one.args));
   if (spec !== null && flags.has("denyoom")) return engine.isOutOfMemory;
   return scriptLacksMemory(engine, spec, args);

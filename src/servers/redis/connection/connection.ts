@@ -13,7 +13,7 @@ import { RespParser } from "../../../resp/parser.ts";
 import type { BufferPool } from "../../../resp/pool.ts";
 import type { Reply } from "../../../resp/reply.ts";
 import type { RespWriter } from "../../../resp/writer.ts";
-import type { Args } from "../../../state/commands/args.ts";
+import { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
 import type { ScriptDenial } from "../../../state/machine/script-permissions.ts";
 import type {
@@ -38,6 +38,12 @@ import { noteQueued } from "./transactions.ts";
 import { WaitState } from "./wait-state.ts";
 import { blockedBytesMax, WaitingInput } from "./waiting-input.ts";
 
+/**
+ * How long a stopping node keeps a connection open after its last reply. A command that arrives
+ * after the close resets the connection, which can discard replies (RFC 9112, section 9.6).
+ */
+const lingerMs = 100;
+
 export class Connection implements Client, RelayedConnection, ParkedConnection {
   readonly id: number;
   readonly output: ConnectionOutput;
@@ -57,6 +63,10 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
   readonly transport: Transport;
   readonly totals = { commands: 0, reads: 0, inputBytes: 0, outputBytes: 0 };
   private isRevoked = false;
+  /** True once the node is stopping, so that further input is discarded. */
+  private isFinishing = false;
+  /** True while a blocking command is on its way from one leader to the next. */
+  private isRepeating = false;
   private parsing = false;
   private readingPaused = false;
   private readonly input = new WaitingInput();
@@ -159,7 +169,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
   /** Processes bytes from the socket. They are valid during the call. */
   receive(chunk: Buffer, start: number, end: number): void {
     this.ahead.received();
-    if (this.closed) return;
+    if (this.closed || this.isFinishing) return;
     this.totals.reads++;
     this.totals.inputBytes += end - start;
     this.server.refreshClock();
@@ -172,7 +182,8 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
     this.parser.feed(chunk, start, end);
     this.output.cork();
     this.proceed();
-    this.output.uncork(!this.order.isAnswered && this.dispatch.relay?.inFlight !== true);
+    const { relay } = this.dispatch;
+    this.output.uncork(!this.order.isAnswered && (relay?.inFlight !== true || relay.executes));
   }
 
   /**
@@ -231,6 +242,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
   turn(): void {
     const { wait } = this;
     if (wait.kind === "settled" || (wait.awaitsReplies && this.idle)) this.endWait();
+    if (this.relayed) this.transport.acknowledge?.();
   }
 
   /** Resumes if the parser is paused for this reason. */
@@ -242,6 +254,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
   private endWait(refusal: string | null = null): void {
     const isConfirmed = this.wait.kind === "confirmed";
     this.dispatch.resume(this.wait.resume(), isConfirmed, refusal);
+    this.isRepeating &&= this.wait.command !== null;
     this.proceed();
     this.wake();
   }
@@ -276,6 +289,42 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
     return this.server.engine.blocked.end(this, end, done);
   }
 
+  moved(spec: CommandSpec, args: readonly Buffer[]): void {
+    this.repeat([Buffer.from(this.server.table.renames.nameOf(spec.name), "latin1"), ...args]);
+  }
+
+  repeat(words: readonly Buffer[]): void {
+    if (this.ending) return;
+    if (this.relayed) {
+      this.transport.drain?.(words);
+      return;
+    }
+    const { table } = this.server;
+    const entry = table.find(words[0], 0, words[0].length);
+    this.isRepeating = true;
+    if (entry === null) this.kill();
+    else this.wait.repeat(waitingCommand(table, entry, Args.from(words)));
+  }
+
+  /** Called when this node has stopped being the leader. */
+  renewTracking(): void {
+    if (this.session.tracking !== null && !this.relayed) this.dispatch.ownRelay().renewTracking();
+  }
+
+  /** Closes the connection once the received commands are answered. Call until it has closed. */
+  finish(): void {
+    if (this.relayed) {
+      this.transport.drain?.(null);
+      return;
+    }
+    this.isFinishing = true;
+    const { wait } = this;
+    const waitsLong = wait.isUnbounded || wait.kind === "client-pause" || this.isRepeating;
+    const hasLingered = this.listens || this.server.nowMs - this.activeMs >= lingerMs;
+    const isDone = wait.isRunning && this.idle && hasLingered;
+    if (isDone || waitsLong || this.lastCommand === "shutdown") this.closeAfterReplies();
+  }
+
   wake(): void {
     this.output.wake();
   }
@@ -305,7 +354,9 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
 
   closeAfterReplies(): void {
     if (this.ending) return;
-    if (this.wait.kind === "blocked" && !this.unblock("closed")) this.dispatch.relay?.abandon();
+    const { relay } = this.dispatch;
+    if (this.wait.kind === "blocked" && relay?.inFlight === true) relay.abandon();
+    else if (this.wait.kind === "blocked") this.unblock("closed");
     // Abandoning the relay may have closed the connection.
     if (this.closed) return;
     this.wait.end();
@@ -359,7 +410,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
       parser.detach();
       ahead.announcedTo = 0;
     }
-    const watchesSocket = this.wait.isUnbounded && parser.pendingBytes <= blockedBytesMax;
+    const watchesSocket = (this.wait.isUnbounded || this.isRepeating) && parser.pendingBytes <= blockedBytesMax;
     if (!this.wait.awaitsClient && !watchesSocket) this.pauseReading();
     else if (parser.error !== null) {
       dispatch.refuse(null, parser.error);

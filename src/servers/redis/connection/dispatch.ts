@@ -12,7 +12,7 @@ import type { RespWriter } from "../../../resp/writer.ts";
 import { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
 import { arityFits, arityText } from "../../../state/commands/errors.ts";
-import type { ConnectionServer, ParkedConnection, PauseReason } from "../connection-api.ts";
+import type { ConnectionServer, ParkedConnection, PauseReason, Transport } from "../connection-api.ts";
 import type { TableEntry, Transaction } from "../context.ts";
 import type { Client, DiskWait, WatchToken } from "../engine-api.ts";
 import { endCaching, notes } from "../tracking.ts";
@@ -24,6 +24,7 @@ import {
   isPlainData,
   isQueued,
   isReadingExec,
+  mayBlock,
   plainRefusal,
   rejectReason,
   runsInOrder,
@@ -60,6 +61,7 @@ type DispatchClient = RelayedConnection &
   Client &
   Pausing & {
     readonly writer: RespWriter;
+    readonly transport: Transport;
     readonly memory: Pick<ConnectionMemory, "requireRoomToWait">;
     readonly totals: { commands: number };
     readonly scriptUser: string | null;
@@ -116,7 +118,7 @@ export class Dispatcher {
     this.parser.authenticated = !isUnknown;
     this.restricted = !session.user.unrestricted;
     this.tracked = session.tracking !== null && session.tracking.mode !== "broadcast";
-    this.guarded = isUnknown || needsChecks(session);
+    this.guarded = isUnknown || needsChecks(session) || this.relay?.isDraining === true;
   }
 
   /** The user whose permissions apply to scripts, or null if everything is allowed. */
@@ -158,7 +160,7 @@ export class Dispatcher {
 
   /** Runs the next commands on the fast path. @returns false if it takes none. */
   performFast(): boolean {
-    if (this.isGuarded || this.relay?.isInTransaction === true) return false;
+    if (this.isGuarded) return false;
     if (!this.fast.run(this.restricted, this.tracked)) return false;
     if (!this.order.idle) this.client.pauseIfBusy();
     return true;
@@ -182,7 +184,6 @@ export class Dispatcher {
     args.first = 1;
     args.count = parser.argc - 1;
     const entry = server.table.find(parser.buffer, parser.starts[0], parser.ends[0]);
-    if (this.relay?.continues(entry, args) === true) return;
     if (entry === null && isHttp(parser.buffer, parser.starts[0], parser.ends[0])) client.kill();
     else if (entry === null) this.refuse(null, unknownCommand(parser));
     else if (!arityFits(entry.arity, args.count)) this.refuse(entry, arityText(entry.name));
@@ -200,6 +201,10 @@ export class Dispatcher {
   private guard(entry: TableEntry, args: Args): void {
     const { client, server } = this;
     const { session } = client;
+    if (this.relay?.isDraining === true) {
+      client.waitWith("order", entry, args);
+      return;
+    }
     const found = subcommandOf(entry, args);
     if ("text" in found) {
       this.refuse(found.entry, found.text);
@@ -219,21 +224,25 @@ export class Dispatcher {
     if (session.replies === "skip" && !this.beginSkip(found, args)) return;
     const { transaction } = session;
     const isLost = needsLostWatches(session, found);
-    const relays = server.relays && !isLost;
-    if (relays) this.relay ??= new ClientRelay(client, server);
-    if (relays && this.relay?.needs(found, args)) this.sendToLeader(this.relay, found, args);
+    const relay = server.relays && !isLost ? this.ownRelay() : null;
+    if (relay?.needs(found, args)) this.sendToLeader(relay, found, args);
     else if (isLost && found.name === "exec") this.refuse(found, watchesLost);
     else if (transaction !== null && isQueued(found)) this.queue(transaction, found, args);
     else if (found.spec !== null) this.performData(found, args, session.db);
     else this.performServer(found, args);
+    if (transaction !== null && session.transaction === null) this.relay?.unwatch();
     if (this.skipping) this.endSkip();
     if (this.tracked && this.wait.command === null) endCaching(session, found.name);
   }
 
   async synchronize(): Promise<void> {
     if (!this.server.relays || this.client.session.localReads) return;
+    await this.ownRelay().synchronize();
+  }
+
+  ownRelay(): ClientRelay {
     this.relay ??= new ClientRelay(this.client, this.server);
-    await this.relay.synchronize();
+    return this.relay;
   }
 
   private reject(entry: TableEntry, text: string): void {
@@ -242,13 +251,25 @@ export class Dispatcher {
   }
 
   private sendToLeader(relay: ClientRelay, entry: TableEntry, args: Args): void {
+    const { client, order } = this;
     const text = relay.refusal();
-    if (text !== null && (entry.name === "multi" || entry.name === "discard"))
-      this.performServer(entry, args);
-    else if (text !== null) this.refuse(entry, text);
-    else if (!this.order.idle && !relay.inFlight) this.client.waitWith("order", entry, args);
-    else if (!relay.ready()) this.client.waitWith("leader", entry, args);
-    else relay.submit(entry, args);
+    if (text !== null) this.refuse(entry, text);
+    else if (!order.idle && !relay.inFlight) client.waitWith("order", entry, args);
+    else if (client.transport.isDraining && mayBlock(entry, args)) this.giveBack(entry, args);
+    else if (!relay.ready()) client.waitWith("leader", entry, args);
+    else {
+      // Only the replies of `acknowledge` can be waiting here, and the leader repeats them.
+      if (order.waiting > 0) order.clear();
+      relay.submit(entry, args);
+    }
+  }
+
+  /** A former leader passes late commands on, but a wait would keep the client tied to it. */
+  private giveBack(entry: TableEntry, args: Args): void {
+    const { client } = this;
+    client.awaitUnblocking();
+    client.moved?.(entry.spec!, Array.from({ length: args.count }, (_, n) => args.bytes(n)));
+    this.server.resumeAtTickEnd(client);
   }
 
   private performData(entry: TableEntry, args: Args, db: number): void {
@@ -356,6 +377,7 @@ export class Dispatcher {
     this.server.countError(null, text);
     if (client.session.replies === "skip") client.session.replies = "on";
     else this.answer((reply) => reply.error(text));
+    if (isExec) this.relay?.unwatch();
   }
 
   private answer(write: (reply: Reply) => void, argumentBytes = 0): void {
@@ -367,17 +389,26 @@ export class Dispatcher {
     this.boundDeferred();
   }
 
+  /** Answers MULTI or a queued command. The pipeline continues even behind relayed commands. */
+  private acknowledge(write: (reply: Reply) => void): void {
+    const { client, order } = this;
+    if (order.idle) write(client.writer);
+    else order.deferReply(write, client.writer.resp3, 0);
+    if (order.isFull) client.awaitOrder();
+  }
+
   private queue(transaction: Transaction, entry: TableEntry, args: Args): void {
     const text = this.server.queue(this.client, transaction, entry, args);
     if (text !== null) this.refuse(entry, text);
-    else this.answer((reply) => reply.queued());
+    else this.acknowledge((reply) => reply.queued());
   }
 
   private performServer(entry: TableEntry, args: Args): void {
     const { client } = this;
     const reads = isReadingExec(entry, client.session);
     const isWatched = entry.name === "exec" && client.session.watches.length > 0;
-    const waits = reads || isWatched || this.relay?.inFlight === true;
+    const begins = entry.name === "multi" && client.session.transaction === null;
+    const waits = reads || isWatched || (this.relay?.inFlight === true && !begins);
     if (!this.order.idle && (waits || runsInOrder(this.server, client.session, entry))) {
       client.waitWith("order", entry, args);
       return;
@@ -387,7 +418,8 @@ export class Dispatcher {
       return;
     }
     entry.stats.calls++;
-    if (entry.server!.when === "at-once")
+    if (begins) this.acknowledge((reply) => this.server.run(client, entry, args, reply));
+    else if (entry.server!.when === "at-once")
       this.answer((reply) => this.server.run(client, entry, args, reply), args.totalBytes);
     else if (this.ahead.prepareKeys(entry, args)) {
       const pending = this.server.run(client, entry, args, client.writer);

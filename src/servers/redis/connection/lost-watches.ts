@@ -4,11 +4,10 @@
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
-import { transactionRefused } from "../../../state/commands/errors.ts";
 import type { Session, TableEntry } from "../context.ts";
 import { unwatchAll } from "./session.ts";
 
-const transactionCommands = new Set(["multi", "unwatch", "watch"]);
+const transactionCommands = new Set(["unwatch", "watch"]);
 
 export const watchesLost = new StrongroomError("WATCH_INTERRUPTED").explain();
 
@@ -20,10 +19,4 @@ export function loseWatches(session: Session): void {
 /** True if the command must stay on this node, because the leader would run it without watches. */
 export function needsLostWatches(session: Session, { name }: TableEntry): boolean {
   return session.hasLostWatches && (session.transaction !== null || transactionCommands.has(name));
-}
-
-/** The replies to MULTI, `queued` commands and EXEC, none of which the former leader has run. */
-export function interruptedReplies(queued: number): Buffer {
-  const refusal = transactionRefused + watchesLost;
-  return Buffer.from(`+OK\r\n${"+QUEUED\r\n".repeat(queued)}-${refusal}\r\n`);
 }

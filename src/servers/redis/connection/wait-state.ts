@@ -79,6 +79,11 @@ export class WaitState {
     this.held ??= command;
   }
 
+  /** Makes the command on which the connection is blocked run again. */
+  repeat(command: WaitingCommand): void {
+    if (this.current === "blocked") this.held = command;
+  }
+
   /** Ends the wait. @returns the command that must run again. */
   resume(): WaitingCommand | null {
     assert(!this.isRunning && !this.hasEnded, "only a waiting connection can resume");

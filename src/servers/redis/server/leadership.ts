@@ -23,22 +23,23 @@ interface LedServer {
 export function followLeadership(server: LedServer): void {
   const { cluster } = server;
   if (cluster === null) return;
-  let led = false;
+  let wasLogging = false;
   let hadTerm = false;
-  const close = (isAffected: (client: Connection) => boolean): void => {
-    for (const client of [...server.clients.values()]) if (isAffected(client)) client.kill();
-  };
+  let led = false;
   const update = (): void => {
-    const { leads, isStalled } = cluster.view;
+    const { leads, isStalled, isHandingOver } = cluster.view;
+    const steps: ((client: Connection) => void)[] = [];
+    const isLogging = leads || isHandingOver;
     const hasTerm = leads || isStalled;
-    const isCutOff = led && !leads;
-    const isDeposed = hadTerm && !hasTerm;
-    led = leads;
+    if (wasLogging && !isLogging) steps.push(closeIfBlocked);
+    if (hadTerm && !hasTerm) steps.push(dropWatches, isHandingOver ? drainRelay : closeRelay);
+    if (led && !leads) steps.push((client) => client.renewTracking());
+    wasLogging = isLogging;
     hadTerm = hasTerm;
+    led = leads;
     // On a stalled leader, new commands wait for a leader, as they do on a follower.
     server.relays = !leads || isStalled;
-    if (isCutOff || isDeposed) close(awaitsChanges);
-    if (isDeposed) for (const client of [...server.clients.values()]) dropLeaderState(client);
+    for (const step of steps) for (const client of [...server.clients.values()]) step(client);
   };
   cluster.view.onChange(update);
   update();
@@ -50,21 +51,24 @@ export function lacksReplicas({ cluster, replicas }: LedServer): boolean {
   return countMin > 0 && lagMax > 0 && countFollowers(cluster) < countMin;
 }
 
-/** True if the client would miss the writes of another leader. */
-function awaitsChanges(client: Connection): boolean {
-  return client.blocked || client.session.tracking !== null;
+/** This node can no longer end the wait through the log, as a handover does. */
+function closeIfBlocked(client: Connection): void {
+  if (client.blocked) client.kill();
 }
 
-/** Ends the state that is valid only while this node is the leader. */
-function dropLeaderState(client: Connection): void {
-  const { relayed, session } = client;
-  // A watched transaction gets its reply first. If it was relayed, the relay then closes itself.
-  if (session.execWatches !== null) return;
-  if (!relayed && (session.watches.length > 0 || session.hasLostWatches)) loseWatches(session);
-  else if (relayed || session.transaction !== null) {
-    client.flush();
-    client.kill();
-  }
+function dropWatches({ session }: Connection): void {
+  if (session.watches.length > 0) loseWatches(session);
+}
+
+function drainRelay({ transport }: Connection): void {
+  transport.drain?.(null);
+}
+
+/** After a failover, the client may have moved on, so its old commands must not be passed on. */
+function closeRelay(client: Connection): void {
+  if (!client.relayed) return;
+  client.flush();
+  client.kill();
 }
 
 /** The components of the server that hold client state. */

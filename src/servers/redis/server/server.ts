@@ -85,6 +85,8 @@ export class RedisServer implements ConnectionServer {
   readonly cluster: ClusterAccess | null;
   readonly dataServer: ServerContext | null;
   relays = false;
+  /** True once the node has begun to close its connections. See `clean-stop.ts`. */
+  isStopping = false;
   isDivided = false;
   readonly host: Host;
   readonly table: CommandTable;

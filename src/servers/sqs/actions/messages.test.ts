@@ -349,7 +349,10 @@ test("long polling: of many simultaneous receives, only one writes for a message
   await Promise.race(polls);
   await until(() => sqs.service.counters.waiting === 9);
   expect(write.mock.calls.filter(([, spec]) => spec === receiveMessages.spec)).toHaveLength(1);
+  // The polls continue, as they do after a handover.
   sqs.service.endWaits();
+  await until(() => sqs.service.counters.waiting === 9);
+  await sqs.ask("DeleteQueue", input);
   await Promise.all(polls);
 });
 

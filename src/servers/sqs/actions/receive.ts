@@ -3,6 +3,7 @@
  * them. A receive that finds nothing is a read.
  * @module
  */
+import { StrongroomError } from "../../../base/errors.ts";
 import { visibilitySecondsMax } from "../../../state/commands/queues/change-visibility.ts";
 import { decodeMessage, type Message } from "../../../state/commands/queues/message.ts";
 import { isFifoName, Queue } from "../../../state/commands/queues/queue.ts";
@@ -78,9 +79,10 @@ async function takeNow(call: Call, asked: Asked, known: Attributes | null): Prom
 }
 
 async function take(call: Call, asked: Asked): Promise<Message[]> {
-  const { polling, host } = call.parts;
+  const { polling, host, mayWait } = call.parts;
+  const { waitedMs } = call.context;
   const { name, countMax, attempt } = asked;
-  const beginMs = host.clock.monotonicMs();
+  const beginMs = host.clock.monotonicMs() - (waitedMs ?? 0);
   for (let round = 0, extra = 0; extra < extraRoundsMax && !call.exchange.isClosed; round++) {
     const { attributes, available, isRepeated } = await call.read(
       name,
@@ -100,7 +102,12 @@ async function take(call: Call, asked: Asked): Promise<Message[]> {
     const isNow = isRepeated || (leftMs <= 0 ? available > 0 : polling.isFree(name, available));
     if (leftMs <= 0) extra++;
     if (isNow) polling.begin(name, countMax);
-    else if (leftMs <= 0 || !(await polling.wait(name, countMax, leftMs, call.exchange))) break;
+    else if (leftMs <= 0) break;
+    else {
+      const end = mayWait() ? await polling.wait(name, countMax, leftMs, call.exchange) : "moved";
+      if (end === "moved" && waitedMs !== undefined) throw new StrongroomError("NODE_NOT_LEADER");
+      if (end !== "turn") break;
+    }
     const taken = await takeNow(call, asked, isNow ? attributes : null);
     if (taken.length > 0) return taken;
   }

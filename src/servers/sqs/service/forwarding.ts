@@ -15,7 +15,8 @@ export const queueGroup = 0;
 /** The SQS service of the node that runs a call. */
 interface LocalQueues {
   readonly own: QueueOperations;
-  answerHere(request: SqsRequest, exchange: Exchange): Promise<SqsReply>;
+  answerHere(request: SqsRequest, exchange: Exchange): Promise<SqsReply | null>;
+  endWaits(): void;
 }
 
 function isWellFormed(request: SqsRequest): boolean {
@@ -23,6 +24,7 @@ function isWellFormed(request: SqsRequest): boolean {
   // Node.js always makes this header an array.
   const { "set-cookie": _, ...others } = headers;
   const strings = [method, url, origin, region, account, ...Object.values(others)];
+  if (!Number.isFinite(request.waitedMs ?? 0)) return false;
   return strings.every((value) => typeof value === "string") && Buffer.isBuffer(body);
 }
 
@@ -30,13 +32,20 @@ function isWellFormed(request: SqsRequest): boolean {
 const requestCall = definePeerCall(
   "sqs.request",
   { idempotent: false },
-  async (queues: LocalQueues, request: SqsRequest, signal): Promise<SqsReply> => {
+  async (queues: LocalQueues, request: SqsRequest, signal): Promise<SqsReply | null> => {
     if (!isWellFormed(request)) throw new StrongroomError("PEER_REFUSED", "a malformed request");
     const exchange = new Exchange();
     signal.addEventListener("abort", exchange.close);
     const reply = await queues.answerHere(request, exchange);
-    return { ...reply, body: Buffer.from(reply.body) };
+    return reply && { ...reply, body: Buffer.from(reply.body) };
   },
+);
+
+/** A stopping node recalls its long polls. Those of the other nodes continue by themselves. */
+export const endWaitsCall = definePeerCall(
+  "sqs.endWaits",
+  { idempotent: true },
+  async (queues: LocalQueues) => queues.endWaits(),
 );
 
 type Operation = (...args: unknown[]) => Promise<unknown>;
@@ -62,7 +71,7 @@ const operationCalls = Object.entries(isIdempotent).map(([name, idempotent]) => 
   ),
 }));
 
-export const queueCalls = [requestCall, ...operationCalls.map(({ call }) => call)];
+export const queueCalls = [requestCall, endWaitsCall, ...operationCalls.map(({ call }) => call)];
 
 const outcomeUnknown = new StrongroomError("QUEUE_OUTCOME_UNKNOWN");
 

@@ -7,6 +7,8 @@
 
 import type { Audit } from "../../../audit/event.ts";
 import { StrongroomError } from "../../../base/errors.ts";
+import { waitUntil } from "../../../base/wait-until.ts";
+import { keepAliveTime } from "../../../platform/process/scheduler.ts";
 import type { CommandEngine } from "../../../replica/api/engine-api.ts";
 import type { ClusterMembership } from "../../../replica/api/peer-api.ts";
 import type { QueueCounters, QueueOperations } from "../../../replica/api/queue-api.ts";
@@ -14,7 +16,7 @@ import { queueActions, queueCommandName } from "../../../state/acl/queue-actions
 import { actions } from "../actions/index.ts";
 import { Call, type Caller, type Parts } from "../call.ts";
 import { noSuchAction, SqsError } from "../errors.ts";
-import { asSqsError } from "../failures.ts";
+import { asSqsError, needsLeader } from "../failures.ts";
 import { Ids, type SqsHost, uuidOf } from "../host.ts";
 import { MemoryLimiter } from "../memory-limiter.ts";
 import { Polling } from "../polling.ts";
@@ -22,11 +24,17 @@ import type { Exchange, SqsReply, SqsRequest } from "../protocol/http.ts";
 import { type Protocol, protocolOf } from "../protocol/protocols.ts";
 import { claimOf, Signatures } from "../protocol/signature.ts";
 import { authenticate, unauthenticatedError } from "./authenticate.ts";
-import { forwardedOperations, forwardRequest, queueCalls, queueGroup } from "./forwarding.ts";
+import { endWaitsCall, forwardedOperations, forwardRequest, queueCalls, queueGroup } from "./forwarding.ts";
 import { queueOperations } from "./operations.ts";
 
 /** The limit on message contents in replies that one user has not read yet. */
 const replyBytesMax = 20 << 20;
+/** The longest wait of a receive. */
+const pollMsMax = 20_000;
+/** The delay before a request is repeated, and the time after which it no longer is. */
+const retryMs = 10;
+const retryMsMax = pollMsMax + 5000;
+const drainWait = { pollMs: 50, deadlineMs: 2000 } as const;
 
 export interface SqsOptions {
   readonly engine: CommandEngine;
@@ -48,6 +56,9 @@ export class SqsService {
     [...actions.keys()].map((name) => [name, { calls: 0, failed: 0 }]),
   );
   private readonly detach: () => void;
+  /** The number of requests in progress, from clients and from other nodes. */
+  private active = 0;
+  private isStopping = false;
   private isClosed = false;
 
   constructor(options: SqsOptions) {
@@ -61,7 +72,9 @@ export class SqsService {
     const counts = { sent: 0, received: 0, deleted: 0, deadLetters: 0 };
     const limiter = new MemoryLimiter(replyBytesMax);
     this.options = options;
-    this.parts = { engine, requireOpen, polling, host, ids: new Ids(host.random), limiter, counts };
+    const mayWait = (): boolean => !this.isStopping && cluster?.peers.leads(queueGroup) !== false;
+    const ids = new Ids(host.random);
+    this.parts = { engine, requireOpen, mayWait, polling, host, ids, limiter, counts };
     this.own = queueOperations(this.parts);
     this.operations = cluster === null ? this.own : forwardedOperations(cluster.peers);
     cluster?.peers.serve(this, queueCalls);
@@ -112,7 +125,22 @@ export class SqsService {
   }
 
   /** Answers a request on any node. Never throws. */
-  answer(request: SqsRequest, exchange: Exchange): Promise<SqsReply> {
+  async answer(request: SqsRequest, exchange: Exchange): Promise<SqsReply> {
+    const { host } = this.options;
+    const beginMs = host.clock.monotonicMs();
+    let reply: SqsReply | null = null;
+    this.active++;
+    for (let ms = 0; ms < retryMsMax; ms = host.clock.monotonicMs() - beginMs) {
+      const waitedMs = this.isStopping ? pollMsMax : ms;
+      reply = await this.attempt({ ...request, waitedMs }, exchange);
+      if (reply !== null || exchange.isClosed) break;
+      await new Promise<void>((resolve) => host.later(retryMs, resolve));
+    }
+    this.active--;
+    return reply ?? this.refuse(request.headers, new StrongroomError("CLUSTER_NO_LEADER"));
+  }
+
+  private attempt(request: SqsRequest, exchange: Exchange): Promise<SqsReply | null> {
     const peers = this.options.cluster?.peers;
     if (peers === undefined || peers.leads(queueGroup)) return this.answerHere(request, exchange);
     return forwardRequest(peers, request, exchange).catch((error) =>
@@ -137,8 +165,11 @@ export class SqsService {
     );
   }
 
-  /** Answers a request on the leader. Never throws. */
-  async answerHere(request: SqsRequest, exchange: Exchange): Promise<SqsReply> {
+  /**
+   * Answers a request on the leader. Never throws.
+   * @returns null if it has had no effect, and the client's node must make another attempt.
+   */
+  async answerHere(request: SqsRequest, exchange: Exchange): Promise<SqsReply | null> {
     const { engine, host } = this.options;
     let caller: Caller;
     let user: string;
@@ -148,10 +179,13 @@ export class SqsService {
     } catch (error) {
       return this.refuseLogin(request, error);
     }
+    this.active++;
     try {
       return await this.run(protocolOf(request.headers), request, caller, user, exchange);
     } catch (error) {
       return this.refuse(request.headers, error);
+    } finally {
+      this.active--;
     }
   }
 
@@ -161,7 +195,7 @@ export class SqsService {
     caller: Caller,
     user: string,
     exchange: Exchange,
-  ): Promise<SqsReply> {
+  ): Promise<SqsReply | null> {
     const decoded = protocol.decode(request);
     const { action: name } = decoded;
     const action = actions.get(name);
@@ -182,6 +216,7 @@ export class SqsService {
       if (isAudited) await note({});
       return protocol.result(name, result, uuidOf(this.parts.ids.next()));
     } catch (cause) {
+      if (request.waitedMs !== undefined && needsLeader(cause)) return null;
       const error = this.sqsError(cause);
       counts.failed++;
       if (isAudited || error.code === "AccessDeniedException")
@@ -190,12 +225,26 @@ export class SqsService {
     }
   }
 
-  /** Lets waiting receives return, because this node has lost leadership or is stopping. */
+  /** See `Polling.endAll`. */
   endWaits(): void {
     this.parts.polling.endAll();
   }
 
+  /** Lets this node's long polls return, and waits up to 2 s for the requests in progress. */
+  async drain(): Promise<void> {
+    const peers = this.options.cluster?.peers;
+    this.isStopping = true;
+    this.endWaits();
+    await waitUntil(keepAliveTime, drainWait, () => {
+      if (this.active === 0) return true;
+      // Without a reply, the polls end with their connections.
+      peers?.atGroup(queueGroup, endWaitsCall, undefined, { waitMs: 0 }).catch(() => {});
+      return false;
+    });
+  }
+
   close(): void {
+    this.isStopping = true;
     this.endWaits();
     this.detach();
     this.isClosed = true;

@@ -27,6 +27,7 @@ export const blmpop = defineBlocking<MultiPop & Blocking>({
     type: "list",
     keys: ({ keys }) => keys,
     timeoutMs,
+    timeoutIndex: () => 0,
     serve: ({ db }, call, key, reply) => popMany(db, key, db.list(key), call, reply),
   },
 });

@@ -26,6 +26,7 @@ export const bzmpop = defineBlocking<MultiPopCall & Blocking>({
     type: "zset",
     keys: ({ keys }) => keys,
     timeoutMs,
+    timeoutIndex: () => 0,
     serve({ db }, { end, count }, key, reply) {
       const elements = db.sortedSet(key);
       requirePopBudget(db, elements, count);

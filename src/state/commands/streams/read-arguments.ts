@@ -21,6 +21,8 @@ export interface ReadCall {
   readonly count: number;
   /** Milliseconds. 0 means no limit, and null means not to wait. */
   readonly blockMs: number | null;
+  /** Index of that timeout in args, or -1. */
+  readonly blockAt: number;
   /** Null without CLAIM. */
   readonly claimMs: number | null;
   readonly group: Buffer;
@@ -64,14 +66,17 @@ export function findStreamKeys(args: Args): number[] {
 export function parseRead(args: Args, hasGroup: boolean): ReadCall {
   let count = 0;
   let blockMs: number | null = null;
+  let blockAt = -1;
   let claimMs: number | null = null;
   let names: readonly [Buffer, Buffer] | null = null;
   let acknowledges = false;
   let at = 0;
   for (; at < args.count; at++) {
     const more = args.count - at - 1;
-    if (args.is(at, "block") && more > 0) blockMs = timeoutMsAt(args, ++at);
-    else if (args.is(at, "count") && more > 0) count = Math.max(0, args.long(++at));
+    if (args.is(at, "block") && more > 0) {
+blockAt = ++at;
+blockMs = timeoutMsAt(args, blockAt);
+} else if (args.is(at, "count") && more > 0) count = Math.max(0, args.long(++at));
     else if (args.is(at, "claim") && more > 0) claimMs = claimAt(args, ++at, hasGroup);
     else if (args.is(at, "streams") && more > 0) break;
     else if (args.is(at, "group") && more > 1) {
@@ -95,7 +100,7 @@ export function parseRead(args: Args, hasGroup: boolean): ReadCall {
   const keys = Array.from({ length: keyCount }, (_, n) => args.bytes(first + n));
   const [group, consumer] = names ?? [noName, noName];
   const idsAt = first + keyCount;
-  return { args, keys, idsAt, count, blockMs, claimMs, group, consumer, acknowledges };
+  return { args, keys, idsAt, count, blockMs, blockAt, claimMs, group, consumer, acknowledges };
 }
 
 function claimAt(args: Args, i: number, hasGroup: boolean): number {

@@ -109,6 +109,7 @@ const xreadBlocking = defineBlocking<ReadCall>({
     type: "stream",
     keys: ({ keys }) => keys,
     timeoutMs: ({ blockMs }) => blockMs ?? 0,
+    timeoutIndex: ({ blockAt }) => blockAt,
     begin: ({ db }, call, reply) => read(db, call, reply),
     settled({ db }, call, args) {
       const ids = idsOf(opener(db), call).map((id) => Buffer.from(idText(id)));

@@ -104,6 +104,7 @@ const xreadgroupBlocking = defineBlocking<ReadCall>({
     endsWithKey: true,
     keys: ({ keys }) => keys,
     timeoutMs: ({ blockMs }) => blockMs ?? 0,
+    timeoutIndex: ({ blockAt }) => blockAt,
     begin: read,
     rivals: ({ group, claimMs }) => `${claimMs} ${group.toString("latin1")}`,
     isServed({ db }, call, key) {

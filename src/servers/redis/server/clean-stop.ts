@@ -1,0 +1,25 @@
+/**
+ * Closes the connections of a node that is stopping, each after the replies to the commands that
+ * the node has read. Hazard: a write without a reply leaves its client in doubt, and an element
+ * that was popped for a closed connection is lost.
+ * @module
+ */
+import type { RetryPorts } from "../../../base/retry.ts";
+import { waitUntil } from "../../../base/wait-until.ts";
+import type { RedisServer } from "./server.ts";
+
+/** The deadline applies to clients that do not read, and to a log that does not respond. */
+const closeWait = { pollMs: 10, deadlineMs: 2000 } as const;
+
+/** Resolves when all connections have closed, or after 2 s. A leader must hand over first. */
+export async function finishClients(server: RedisServer, ports: RetryPorts): Promise<void> {
+  server.isStopping = true;
+  await waitUntil(ports, closeWait, () => {
+    server.refreshClock();
+    const clients = [...server.clients.values()];
+    // Subscribers and replicas stay for the effects of the other clients' last commands.
+    const others = clients.filter(({ listens }) => !listens);
+    for (const client of others.length > 0 ? others : clients) client.finish();
+    return server.clients.size === 0;
+  });
+}

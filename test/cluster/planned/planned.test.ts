@@ -1,0 +1,175 @@
+// Goal: planned operations cause no error and close no connection, apart from those of a node that
+// stops. Exactly the acknowledged writes take effect, and every element reaches one consumer.
+// Method: three machines with TLS, an ACL user and a backup, and an application on each of them.
+// Each test leaves the cluster to the next. `npm run test:long` has 100 handovers and 30 restarts.
+// @module-tag salvage
+// @module-tag openssl
+
+import { copyFileSync } from "node:fs";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { thisBuild } from "../../../src/base/feature-level.ts";
+import { openNode } from "../../../src/node/open.ts";
+import { smallOptions } from "../../../src/node/testing/harness.ts";
+import { makeCertificate } from "../../../src/platform/testing/certificate.ts";
+import { sized } from "../../../src/platform/testing/sized.ts";
+import { until } from "../../../src/platform/testing/wait.ts";
+import { Machine, newKek } from "../../support/machines.ts";
+import { untilReady } from "../../support/program.ts";
+import { Client } from "../../support/resp.ts";
+import { temporaryFolder } from "../../support/server.ts";
+import { Application, login, ports, type Setup, servername } from "./application.ts";
+import { Ledger } from "./workloads.ts";
+
+const [certificate, renewed] = [1, 2].map(() => makeCertificate(temporaryFolder(), servername));
+const settings = {
+  kek: [newKek()],
+  backup: temporaryFolder(),
+  "tls-cert": certificate.caFile,
+  "tls-key": certificate.keyFile,
+  ...ports,
+};
+const ledger = new Ledger();
+const applications = new Map<Machine, Application>();
+const machines = (): Machine[] => [...applications.keys()];
+let setup: Setup;
+let queueUrl = "";
+
+async function operate(machine: Machine, command: string): Promise<string> {
+  const { status, output } = await machine.run(...command.split(" "));
+  expect(status, output).toBe(0);
+  return output;
+}
+
+async function startApplication(machine: Machine): Promise<void> {
+  const application = new Application(machine.host, setup);
+  applications.set(machine, application);
+  await untilReady(...machines());
+  await application.start(queueUrl);
+}
+
+/** @param stop - Resolves when the machine has stopped. Its application runs until then. */
+async function stopping(machine: Machine, stop: () => Promise<unknown>): Promise<void> {
+  const application = applications.get(machine) as Application;
+  application.isStopping = true;
+  await stop();
+  await application.stopWriting();
+  application.close();
+  applications.delete(machine);
+}
+
+async function expectUndisturbed(ignored = ""): Promise<void> {
+  const checks = [...applications.values()].map((one) => one.watchProgress());
+  const waiting = () => checks.flatMap((check) => check()).filter((name) => name !== ignored);
+  await until(() => waiting().length === 0, () => `${waiting()} ${setup.disturbances}`);
+  expect(setup.disturbances.splice(0)).toEqual([]);
+}
+
+async function changingLeader(operation: () => Promise<unknown>): Promise<void> {
+  ledger.era++;
+  await operation();
+  await expectUndisturbed("idleWaits").finally(() => ledger.era++);
+}
+
+async function leader(): Promise<Machine> {
+  const { members } = await machines()[0].admin.getCluster({ runningOnly: true });
+  const address = members.find(({ leads }) => leads)?.peerAddress;
+  return machines().find((one) => one.address === address) as Machine;
+}
+
+const first = new Machine(settings);
+
+beforeAll(async () => {
+  const { dataDir, stateDir } = first;
+  const build = { ...thisBuild, initialLevel: thisBuild.levelMax - 1 };
+  await (await openNode({ ...smallOptions, dataDir, stateDir, keks: settings.kek }, { build })).close();
+  await untilReady(first.start("serve", "--bind", first.host));
+  const rules = "on ~app:* ~sqs:* &* +@all -@dangerous +info +sqs".split(" ");
+  await first.call("ACL", "SETUSER", login.username, `>${login.password}`, ...rules);
+  await first.call("XGROUP", "CREATE", "app:stream", "workers", "$", "MKSTREAM");
+  const accessKey = JSON.parse(await operate(first, "access-keys create app --json"));
+  setup = { ledger, disturbances: [], ca: [certificate.cert, renewed.cert], accessKey };
+  const { sqs } = new Application(first.host, setup);
+  await sqs.createQueue({ QueueName: "jobs-empty" });
+  queueUrl = String((await sqs.createQueue({ QueueName: "jobs" })).QueueUrl);
+  sqs.destroy();
+});
+
+afterAll(async () => {
+  for (const application of applications.values()) application.close();
+  await Promise.all(machines().map((one) => one.kill()));
+});
+
+test("planned: a single node stops, and two machines join it", async () => {
+  await startApplication(first);
+  await expectUndisturbed("idleWaits");
+  await stopping(first, () => first.stop());
+  await first.init().says();
+  await startApplication(first);
+  const token = await first.token();
+  const others = [1, 2].map(() => new Machine(settings).join(token));
+  await Promise.all(others.map((one) => one.says()));
+  for (const one of others) await startApplication(one);
+  await until(() => machines().every(({ file }) => file.voters.length === 3));
+  await expectUndisturbed();
+});
+
+test("planned: handovers", async () => {
+  for (let turn = 0; turn < sized(10, 100); turn++) {
+    const former = await leader();
+    const successor = machines().filter((one) => one !== former)[turn % 2];
+    await changingLeader(() => successor.call("CLUSTER", "FAILOVER"));
+    expect(await leader()).toBe(successor);
+  }
+  await expectUndisturbed();
+});
+
+test.each(["upgrade", "keys rotate storage", "keys rotate log", "keys rotate peer"])(
+  "planned: %s",
+  async (command) => {
+    await operate(first, command);
+    await expectUndisturbed("idleWaits");
+  },
+);
+
+test("planned: new certificates", async () => {
+  copyFileSync(renewed.caFile, certificate.caFile);
+  copyFileSync(renewed.keyFile, certificate.keyFile);
+  for (const { process, host } of machines()) {
+    process.signal("SIGHUP");
+    const to = { host, port: ports["tls-port"], ca: renewed.cert, servername };
+    await expect.poll(async () => (await Client.open(to)).close()).toBeUndefined();
+  }
+  await expectUndisturbed("idleWaits");
+});
+
+test("planned: rolling restarts", async () => {
+  for (let round = 0; round < sized(1, 10); round++)
+    for (const machine of machines())
+      await changingLeader(async () => {
+        await stopping(machine, () => machine.stop());
+        await startApplication(machine.start("serve"));
+      });
+});
+
+test("planned: the leader's machine is replaced", async () => {
+  const former = await leader();
+  const successor = new Machine(settings).join(await former.token(), "--replace", former.host);
+  await changingLeader(async () => {
+    await stopping(former, () => Promise.all([successor.says(), former.process.ended]));
+    await startApplication(successor);
+  });
+  await expectUndisturbed();
+});
+
+test("planned: exactly the acknowledged operations have taken effect", async () => {
+  await Promise.all([...applications.values()].map((one) => one.stopWriting()));
+  const { counters, added, taken } = ledger;
+  expect(await machines()[0].call("MGET", ...counters.keys())).toBe([...counters.values()].join());
+  for (const kind of ["list", "zset", "stream", "sqs"] as const) {
+    const differing = () => [...new Set(added[kind]).symmetricDifference(new Set(taken[kind]))];
+    await expect.poll(differing, { message: kind }).toEqual([]);
+    expect(taken[kind].length, kind).toBe(added[kind].length);
+    expect(added[kind].length, kind).toBeGreaterThan(10);
+  }
+  expect(setup.disturbances).toEqual([]);
+});
