@@ -23,7 +23,7 @@ import {
   newsChannel,
 } from "./application-loads.ts";
 import type { CompareOptions } from "./compare.ts";
-import { clientOptions, type Deployment, Deployments, login } from "./deployment.ts";
+import { clientOptions, type Deployment, Deployments, login, throughFollower } from "./deployment.ts";
 import { latenciesAt } from "./fixed-rate.ts";
 import { runJobs } from "./jobs.ts";
 import { clients } from "./load.ts";
@@ -71,7 +71,10 @@ async function timed({ primary, processes }: Deployment, run: () => Promise<numb
   };
 }
 
-async function callsOf({ admin }: Deployment, [name]: Command): Promise<number> {
+async function callsOf(deployment: Deployment, [name]: Command): Promise<number> {
+  // A follower runs PUBLISH itself.
+  const { follower, tlsPort } = deployment;
+  const { admin } = name === "PUBLISH" && follower?.tlsPort === tlsPort ? follower : deployment;
   const line = new RegExp(`cmdstat_${name}:calls=(\\d+)`, "i");
   return Number(line.exec(await admin.info("commandstats"))?.[1] ?? 0);
 }
@@ -126,7 +129,8 @@ async function compareLoad(
 ): Promise<Result[]> {
   const subscribers: TLSSocket[] = [];
   for (const deployment of deployments) {
-    subscribers.push(...(await prepare(deployment, load)));
+    if (deployment.tlsPort !== deployment.follower?.tlsPort)
+      subscribers.push(...(await prepare(deployment, load)));
     await saturate(deployment, load, warmUpSeconds);
   }
   const all = deployments.map((of) => ({ of, results: [] as Result[], ms: [] as number[][] }));
@@ -150,7 +154,7 @@ async function compareLoad(
 function print({ name }: Deployment, result: Result, ours: Result, latenciesMs: number[][]): void {
   const at = (share: number) => median(latenciesMs.map((ms) => quantile(ms, share))).toFixed(1);
   const cells = [
-    `${(ours.rate / result.rate).toFixed(2)} of ${name.padEnd(10)}`,
+    `${(ours.rate / result.rate).toFixed(2)} of ${name.padEnd(20)}`,
     `${Math.round(result.rate).toLocaleString("en")}/s`.padStart(9),
     `thread ${result.threadUs.toFixed(1).padStart(6)} µs`,
     `all ${result.totalUs.toFixed(1).padStart(6)} µs`,
@@ -187,16 +191,20 @@ export async function compareApplications(nodes: number, options: ApplicationOpt
     await deployments.addStrongroom("strongroom");
     await deployments.addValkey();
     for (const other of options.beside) await deployments.addStrongroom(basename(other), other);
+    const all = [...deployments.all, ...deployments.all.flatMap(throughFollower)];
     const rows: Result[][] = [];
     for (const load of loads) {
-      const row = await compareLoad(deployments.all, load, options);
+      const row = await compareLoad(all, load, options);
       ratios.set(load.name, row[0].rate / row[1].rate);
       if (mainLoads.includes(load)) rows.push(row);
     }
-    printMeans(deployments.all, rows);
+    printMeans(all, rows);
     return ratios;
   } finally {
-    for (const { admin } of deployments.all) admin.disconnect();
+    for (const { admin, follower } of deployments.all) {
+      admin.disconnect();
+      follower?.admin.disconnect();
+    }
     await closeAll(deployments.processes, folder);
   }
 }

@@ -22,6 +22,8 @@ export interface Deployment {
   readonly primary: Server;
   readonly tlsPort: number;
   readonly admin: Redis;
+  /** The same for one of the other nodes, if it also takes writes. */
+  readonly follower: { readonly tlsPort: number; readonly admin: Redis } | null;
   /** All nodes and etcd members. */
   readonly processes: readonly Server[];
   /** True if a client must send WAITAOF to learn that its write is on two disks. */
@@ -31,6 +33,12 @@ export interface Deployment {
 /** The options with which an application connects, for ioredis and `node:tls`. */
 export function clientOptions({ tlsPort }: Deployment) {
   return { host, port: tlsPort, tls: { rejectUnauthorized: false }, ...login };
+}
+
+/** The same deployment, for clients that connect to a follower. Empty if they cannot. */
+export function throughFollower(deployment: Deployment): Deployment[] {
+  const { name, follower } = deployment;
+  return follower ? [{ ...deployment, name: `${name}, follower`, tlsPort: follower.tlsPort }] : [];
 }
 
 /** The deployments of one comparison, which share a folder and a certificate. */
@@ -101,7 +109,9 @@ export class Deployments {
     const { primary, admin } = await findPrimary([...nodes.keys()]);
     const tlsPort = nodes.get(primary) as number;
     const processes = [...nodes.keys(), ...etcd];
-    this.all.push({ name: primary.name, primary, tlsPort, admin, processes, needsWait });
+    const other = needsWait ? undefined : [...nodes].find(([node]) => node !== primary);
+    const follower = other ? { tlsPort: other[1], admin: new Redis(other[0].port, host) } : null;
+    this.all.push({ name: primary.name, primary, tlsPort, admin, follower, processes, needsWait });
     const rules = ["on", `>${login.password}`, "~app:*", "&app:*", "+@all", "-@dangerous", "+info"];
     await admin.call("ACL", "SETUSER", login.username, ...rules);
     await admin.call("SCRIPT", "LOAD", storedScript);
