@@ -23,7 +23,13 @@ import {
   newsChannel,
 } from "./application-loads.ts";
 import type { CompareOptions } from "./compare.ts";
-import { clientOptions, type Deployment, Deployments, login, throughFollower } from "./deployment.ts";
+import {
+  clientOptions,
+  type Deployment,
+  Deployments,
+  login,
+  throughFollower,
+} from "./deployment.ts";
 import { latenciesAt } from "./fixed-rate.ts";
 import { runJobs } from "./jobs.ts";
 import { clients } from "./load.ts";

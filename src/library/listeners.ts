@@ -3,11 +3,11 @@
  * @module
  */
 import { resolve } from "node:path";
-import { finishClients } from "../servers/redis/server/clean-stop.ts";
-import { keepAliveTime } from "../platform/process/scheduler.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { TurnQueue } from "../base/turn-queue.ts";
+import { keepAliveTime } from "../platform/process/scheduler.ts";
 import { listenOn, type Sockets } from "../servers/net/listen.ts";
+import { finishClients } from "../servers/redis/server/clean-stop.ts";
 import { type EmbeddedServer, latin1 } from "./server.ts";
 
 /** Specify either `path` or `port`. */

@@ -508,7 +508,8 @@ export class GroupEngine implements Engine {
       try {
         // The front end has checked the commands against the slots that the group had at the time.
         const hasLostSlot = this.slots.table?.some((owns, slot) => !owns && table?.[slot] !== 0);
-        if (hasLostSlot === true || this.deps.state.clientRefusal !== null) throw watchInterrupted();
+        if (hasLostSlot === true || this.deps.state.clientRefusal !== null)
+          throw watchInterrupted();
         this.writeTransaction(client, commands, guard);
       } catch (error) {
         this.failTransaction(client, error);

@@ -116,7 +116,13 @@ export interface Client {
  * with an error, its user may no longer run the command, it disconnected, the next leader has to
  * run the command, or another group has to. In the last case, `error` is the reply.
  */
-export type WaitEnd = "timeout" | "error" | "forbidden" | "closed" | "moved" | { readonly error: string };
+export type WaitEnd =
+  | "timeout"
+  | "error"
+  | "forbidden"
+  | "closed"
+  | "moved"
+  | { readonly error: string };
 
 /** The command on which a client is blocked. */
 export interface WaitingCommand {

@@ -5,13 +5,13 @@
  * @module
  */
 import { timingSafeEqual } from "node:crypto";
-import { type PeerTls, proofBytes } from "./tls.ts";
 import type { TLSSocket } from "node:tls";
 import { StrongroomError } from "../../base/errors.ts";
 import { afterTick } from "../../platform/net/after-tick.ts";
 import { decodeError, encodeError } from "./errors.ts";
 import { FrameReader, type FrameType, FrameWriter, frameTypes } from "./frames.ts";
 import { PeerStream, type StreamEvents, type StreamLink } from "./stream.ts";
+import { type PeerTls, proofBytes } from "./tls.ts";
 
 const checkMs = 1000;
 /** The connection counts as lost after this many checks without a received byte. */
@@ -159,7 +159,8 @@ export class PeerLink implements StreamLink {
       return;
     }
     if (type === frameTypes.proofs) this.proofs = Buffer.from(payload.subarray(0, proofsBytesMax));
-    else if (type === frameTypes.open && this.server !== null) this.accept(this.server, id, payload);
+    else if (type === frameTypes.open && this.server !== null)
+      this.accept(this.server, id, payload);
     // A stream that this side has closed may still receive frames.
     else this.streams.get(id)?.receive(type, payload);
   }

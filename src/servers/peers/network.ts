@@ -172,7 +172,15 @@ export class PeerConnections implements PeerNetwork {
     const name = `${group} ${nodeId} ${peerAddress}`;
     const node =
       this.remotes.get(name)?.node ??
-      new RemoteNode(tls, this.keysOf(group), this.local.nodeId, { nodeId, ...splitAddress(peerAddress) });
+      new RemoteNode(
+        tls,
+        this.local.nodeId,
+        {
+          nodeId,
+          ...splitAddress(peerAddress),
+        },
+        this.keysOf(group),
+      );
     node.isExcused = () => this.isBusy(nodeId);
     this.remotes.set(name, { group, node });
     try {

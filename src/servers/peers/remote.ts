@@ -34,7 +34,7 @@ export class RemoteNode {
   private closedBy: StrongroomError | null = null;
 
   /** @param self - Id of this node. */
-  constructor(tls: PeerTls, keys: readonly PeerTls[], self: string, address: RemoteAddress) {
+  constructor(tls: PeerTls, self: string, address: RemoteAddress, keys = [tls]) {
     this.tls = tls;
     this.keys = keys;
     this.self = self;
@@ -66,7 +66,8 @@ export class RemoteNode {
 
   /** @returns false if the connection must be closed, because its key has been replaced. */
   useKeys(active: PeerTls, keys: readonly PeerTls[]): boolean {
-    if (active.identity !== this.tls.identity && this.link?.hasProven(active) !== true) return false;
+    if (active.identity !== this.tls.identity && this.link?.hasProven(active) !== true)
+      return false;
     this.tls = active;
     this.keys = keys;
     this.link?.prove(keys);

@@ -94,7 +94,10 @@ const accesses = new Map(
 const attemptsMax = 100;
 
 /** The parts of a request that actions need besides their parameters. */
-type Context = Pick<SqsRequest, "origin" | "region" | "account" | "isSecure" | "headers" | "waitedMs">;
+type Context = Pick<
+  SqsRequest,
+  "origin" | "region" | "account" | "isSecure" | "headers" | "waitedMs"
+>;
 
 const withoutTls =
   "with an explicit deny in a resource-based policy: the queue's Policy requires TLS. Connect to " +

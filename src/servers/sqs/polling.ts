@@ -139,6 +139,7 @@ export class Polling {
 
   /** Gives all waiting receives back to their clients' nodes. */
   endAll(): void {
-    for (const { waiters } of this.lines.values()) for (const waiter of waiters) waiter.end("moved");
+    for (const { waiters } of this.lines.values())
+      for (const waiter of waiters) waiter.end("moved");
   }
 }

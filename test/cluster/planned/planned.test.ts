@@ -60,7 +60,10 @@ async function stopping(machine: Machine, stop: () => Promise<unknown>): Promise
 async function expectUndisturbed(ignored = ""): Promise<void> {
   const checks = [...applications.values()].map((one) => one.watchProgress());
   const waiting = () => checks.flatMap((check) => check()).filter((name) => name !== ignored);
-  await until(() => waiting().length === 0, () => `${waiting()} ${setup.disturbances}`);
+  await until(
+    () => waiting().length === 0,
+    () => `${waiting()} ${setup.disturbances}`,
+  );
   expect(setup.disturbances.splice(0)).toEqual([]);
 }
 
@@ -81,7 +84,9 @@ const first = new Machine(settings);
 beforeAll(async () => {
   const { dataDir, stateDir } = first;
   const build = { ...thisBuild, initialLevel: thisBuild.levelMax - 1 };
-  await (await openNode({ ...smallOptions, dataDir, stateDir, keks: settings.kek }, { build })).close();
+  await (
+    await openNode({ ...smallOptions, dataDir, stateDir, keks: settings.kek }, { build })
+  ).close();
   await untilReady(first.start("serve", "--bind", first.host));
   const rules = "on ~app:* ~sqs:* &* +@all -@dangerous +info +sqs".split(" ");
   await first.call("ACL", "SETUSER", login.username, `>${login.password}`, ...rules);

@@ -199,7 +199,15 @@ const receiver: Workload =
 
 /** These end by themselves after each step. */
 export const writers = {
-  pipeline, transactions, optimisticLock, producer, idleWaits, cache, prefixListener, messaging, sender,
+  pipeline,
+  transactions,
+  optimisticLock,
+  producer,
+  idleWaits,
+  cache,
+  prefixListener,
+  messaging,
+  sender,
 };
 
 /** These wait for the writers. */

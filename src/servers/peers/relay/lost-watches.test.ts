@@ -71,7 +71,7 @@ test("lost watches: a transaction that may have run gets no error", async () => 
   const { pair, client, call } = await watching("follower");
   client.send(...transaction);
   pair.views[1].failOver();
-  expect(await call()).toBe("");
+  expect(await call()).toBe("+OK\r\n+QUEUED\r\n");
   expect(client.transport.destroyed).toBe(true);
 });
 

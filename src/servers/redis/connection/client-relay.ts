@@ -95,7 +95,10 @@ export class ClientRelay implements RelayEvents {
     if (entry.name === "reset" && !this.inFlight) this.close();
     const { transaction, localReads } = this.client.session;
     if (transaction !== null)
-      return !transaction.aborted && (entry.name === "exec" || (entry.name === "discard" && this.watches));
+      return (
+        !transaction.aborted &&
+        (entry.name === "exec" || (entry.name === "discard" && this.watches))
+      );
     if (entry.name === "config|set") return this.changesShared(args);
     if (entry.spec === null) return leaderCommands.has(entry.name);
     // A local read could return a value that is older than the WATCH.

@@ -277,7 +277,9 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
   completed(count: number): void {
     this.dispatch.completed(count);
     if (this.closed) return;
-    if (this.wait.awaitsReplies && this.idle) this.server.resumeAtTickEnd(this);
+    const mustAcknowledge = this.relayed && this.writer.pending === 0;
+    if ((this.wait.awaitsReplies || mustAcknowledge) && this.idle)
+      this.server.resumeAtTickEnd(this);
     this.wake();
   }
 
@@ -410,7 +412,8 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
       parser.detach();
       ahead.announcedTo = 0;
     }
-    const watchesSocket = (this.wait.isUnbounded || this.isRepeating) && parser.pendingBytes <= blockedBytesMax;
+    const watchesSocket =
+      (this.wait.isUnbounded || this.isRepeating) && parser.pendingBytes <= blockedBytesMax;
     if (!this.wait.awaitsClient && !watchesSocket) this.pauseReading();
     else if (parser.error !== null) {
       dispatch.refuse(null, parser.error);

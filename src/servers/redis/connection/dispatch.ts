@@ -12,7 +12,12 @@ import type { RespWriter } from "../../../resp/writer.ts";
 import { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
 import { arityFits, arityText } from "../../../state/commands/errors.ts";
-import type { ConnectionServer, ParkedConnection, PauseReason, Transport } from "../connection-api.ts";
+import type {
+  ConnectionServer,
+  ParkedConnection,
+  PauseReason,
+  Transport,
+} from "../connection-api.ts";
 import type { TableEntry, Transaction } from "../context.ts";
 import type { Client, DiskWait, WatchToken } from "../engine-api.ts";
 import { endCaching, notes } from "../tracking.ts";
@@ -268,7 +273,10 @@ export class Dispatcher {
   private giveBack(entry: TableEntry, args: Args): void {
     const { client } = this;
     client.awaitUnblocking();
-    client.moved?.(entry.spec!, Array.from({ length: args.count }, (_, n) => args.bytes(n)));
+    client.moved?.(
+      entry.spec!,
+      Array.from({ length: args.count }, (_, n) => args.bytes(n)),
+    );
     this.server.resumeAtTickEnd(client);
   }
 

@@ -24,7 +24,13 @@ import type { Exchange, SqsReply, SqsRequest } from "../protocol/http.ts";
 import { type Protocol, protocolOf } from "../protocol/protocols.ts";
 import { claimOf, Signatures } from "../protocol/signature.ts";
 import { authenticate, unauthenticatedError } from "./authenticate.ts";
-import { endWaitsCall, forwardedOperations, forwardRequest, queueCalls, queueGroup } from "./forwarding.ts";
+import {
+  endWaitsCall,
+  forwardedOperations,
+  forwardRequest,
+  queueCalls,
+  queueGroup,
+} from "./forwarding.ts";
 import { queueOperations } from "./operations.ts";
 
 /** The limit on message contents in replies that one user has not read yet. */

@@ -74,9 +74,9 @@ export function parseRead(args: Args, hasGroup: boolean): ReadCall {
   for (; at < args.count; at++) {
     const more = args.count - at - 1;
     if (args.is(at, "block") && more > 0) {
-blockAt = ++at;
-blockMs = timeoutMsAt(args, blockAt);
-} else if (args.is(at, "count") && more > 0) count = Math.max(0, args.long(++at));
+      blockAt = ++at;
+      blockMs = timeoutMsAt(args, blockAt);
+    } else if (args.is(at, "count") && more > 0) count = Math.max(0, args.long(++at));
     else if (args.is(at, "claim") && more > 0) claimMs = claimAt(args, ++at, hasGroup);
     else if (args.is(at, "streams") && more > 0) break;
     else if (args.is(at, "group") && more > 1) {

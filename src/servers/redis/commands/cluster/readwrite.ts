@@ -11,12 +11,11 @@ export const readwrite = command({
   group: "cluster",
   since: "3.0.0",
   summary: "Makes this connection's reads linearizable again",
-  answersLater: (_, server) => server.relays,
-  run: ({ server, client, reply }) => {
+  run: ({ server, client, reply, isQueued }) => {
     const { session } = client;
     const wasAnnouncedHere = session.localReads && session.tracking?.mode === "broadcast";
     session.localReads = false;
-    if (!server.relays || !wasAnnouncedHere) return reply.ok();
+    if (isQueued || !server.relays || !wasAnnouncedHere) return reply.ok();
     // The leader reports changes from now on, but changes made in the meantime were never reported.
     return client
       .synchronize()

@@ -112,7 +112,6 @@ export const tracking = command({
   arguments:
     "status{on=|off=} client-id:integer=REDIRECT? prefix:string=?*+ bcast=? optin=? optout=? " +
     "noloop=?",
-  answersLater: (_, server) => server.relays,
   run: (call) => {
     const { server, client, args, reply } = call;
     if (args.is(0, "on")) enable(call);
@@ -121,7 +120,7 @@ export const tracking = command({
       if (!args.is(0, "off")) throw syntaxError();
       server.tracking.disable(client);
     }
-    if (server.relays) return client.synchronize().then(() => reply.ok());
+    if (server.relays && !call.isQueued) return client.synchronize().then(() => reply.ok());
     reply.ok();
     return undefined;
   },
