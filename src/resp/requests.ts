@@ -6,7 +6,9 @@
 export type Word = string | Uint8Array;
 
 const nothing = Buffer.alloc(0);
-const firstBytes = 1024;
+const firstBytes = 256;
+/** Up to this length, a loop copies faster than a call into Node.js. */
+const shortBytes = 64;
 /** Space for `$`, a length and CRLF. */
 const headBytes = 24;
 
@@ -41,7 +43,11 @@ export class RequestWriter {
       const length = ends[n] - starts[n];
       this.head("$", length);
       this.reserve(length + 2);
-      this.length += buffer.copy(this.buffer, this.length, starts[n], ends[n]);
+      const { buffer: target, length: at } = this;
+      const start = starts[n];
+      if (length > shortBytes) buffer.copy(target, at, start, ends[n]);
+      else for (let i = 0; i < length; i++) target[at + i] = buffer[start + i];
+      this.length += length;
       this.end();
     }
   }
@@ -56,7 +62,9 @@ export class RequestWriter {
 
   private head(sign: string, count: number): void {
     this.reserve(headBytes);
-    this.length += this.buffer.write(`${sign}${count}`, this.length, "latin1");
+    const digits = String(count);
+    this.buffer[this.length++] = sign.charCodeAt(0);
+    for (let n = 0; n < digits.length; n++) this.buffer[this.length++] = digits.charCodeAt(n);
     this.end();
   }
 
@@ -69,7 +77,7 @@ export class RequestWriter {
     const needed = this.length + bytes;
     if (needed <= this.buffer.length) return;
     const larger = Buffer.allocUnsafe(Math.max(needed, this.buffer.length * 2, firstBytes));
-    this.buffer.copy(larger, 0, 0, this.length);
+    if (this.length > 0) this.buffer.copy(larger, 0, 0, this.length);
     this.buffer = larger;
   }
 }

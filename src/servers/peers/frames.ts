@@ -43,11 +43,9 @@ type OnFrame = (type: number, stream: number, payload: Buffer) => void;
 /** Finds the frames in received bytes. */
 export class FrameReader {
   private readonly onFrame: OnFrame;
-  /** Pieces of an incomplete frame. */
-  private held: Buffer[] = [];
+  /** `held[0, heldBytes)` is an incomplete frame. */
+  private held = nothing;
   private heldBytes = 0;
-  /** Size of that frame; `frameHeaderBytes` while its length is unknown. */
-  private needed = frameHeaderBytes;
 
   constructor(onFrame: OnFrame) {
     this.onFrame = onFrame;
@@ -55,30 +53,41 @@ export class FrameReader {
 
   /** @throws PEER_REFUSED for a frame that no version sends. */
   receive(chunk: Buffer): void {
-    let rest = chunk;
-    if (this.heldBytes > 0) {
-      this.held.push(chunk);
-      this.heldBytes += chunk.length;
-      if (this.heldBytes < this.needed) return;
-      rest = Buffer.concat(this.held, this.heldBytes);
-      this.held = [];
-      this.heldBytes = 0;
-    }
-    this.needed = frameHeaderBytes;
     let at = 0;
-    while (rest.length - at >= this.needed) {
-      const end = at + frameBytesAt(rest, at);
-      if (end > rest.length) {
-        this.needed = end - at;
-        break;
-      }
-      const payload = rest.subarray(at + frameHeaderBytes, end);
-      this.onFrame(rest[at + 4], rest.readUInt32BE(at + 5), payload);
-      at = end;
+    while (at < chunk.length) {
+      const hasHeader = this.heldBytes === 0 && chunk.length - at >= frameHeaderBytes;
+      const end = hasHeader ? at + frameBytesAt(chunk, at) : Infinity;
+      if (end <= chunk.length) this.deliver(chunk, at, end);
+      at = end <= chunk.length ? end : this.hold(chunk, at);
     }
-    if (at === rest.length) return;
-    this.held = [rest.subarray(at)];
-    this.heldBytes = rest.length - at;
+  }
+
+  /** Adds to the incomplete frame, and delivers it if possible. @returns the next position. */
+  private hold(chunk: Buffer, at: number): number {
+    const end = Math.min(chunk.length, at + this.heldFrameBytes - this.heldBytes);
+    const bytes = this.heldBytes + end - at;
+    if (bytes > this.held.length) {
+      const larger = Buffer.allocUnsafeSlow(Math.min(this.heldFrameBytes, 4 * bytes));
+      this.held.copy(larger, 0, 0, this.heldBytes);
+      this.held = larger;
+    }
+    const { held } = this;
+    this.heldBytes += chunk.copy(held, this.heldBytes, at, end);
+    if (bytes < this.heldFrameBytes) return end;
+    this.heldBytes = 0;
+    if (held.length > 2 * blockBytes) this.held = nothing;
+    this.deliver(held, 0, bytes);
+    return end;
+  }
+
+  /** The size of the incomplete frame, or of its header while the length is unknown. */
+  private get heldFrameBytes(): number {
+    return this.heldBytes < frameHeaderBytes ? frameHeaderBytes : frameBytesAt(this.held, 0);
+  }
+
+  private deliver(buffer: Buffer, at: number, end: number): void {
+    const payload = buffer.subarray(at + frameHeaderBytes, end);
+    this.onFrame(buffer[at + 4], buffer.readUInt32BE(at + 5), payload);
   }
 }
 
@@ -88,15 +97,19 @@ function frameBytesAt(buffer: Buffer, at: number): number {
   return frameHeaderBytes + length;
 }
 
+/** @param written - Called once these bytes and all earlier ones are no longer needed. */
+type Write = (bytes: Buffer, written?: () => void) => void;
+
 /** Collects the frames of a tick, so that they are encrypted and sent together. */
 export class FrameWriter {
-  private readonly write: (bytes: Buffer) => void;
-  private block = nothing;
+  private readonly write: Write;
+  private readonly free: Buffer[] = [];
+  private block: Buffer = nothing;
   /** `block[from, at)` is not written yet. */
   private from = 0;
   private at = 0;
 
-  constructor(write: (bytes: Buffer) => void) {
+  constructor(write: Write) {
     this.write = write;
   }
 
@@ -125,19 +138,21 @@ export class FrameWriter {
 
   private room(bytes: number): void {
     if (this.block.length - this.at >= bytes) return;
-    this.flush();
-    // The socket may still hold the old block.
-    this.block = Buffer.allocUnsafeSlow(blockBytes);
+    const { block, free } = this;
+    this.flush(() => free.length < freeBlocksMax && free.push(block));
+    this.block = free.pop() ?? Buffer.allocUnsafeSlow(blockBytes);
     this.from = this.at = 0;
   }
 
-  flush(): void {
+  flush(written?: () => void): void {
     if (this.at === this.from) return;
     const bytes = this.block.subarray(this.from, this.at);
     this.from = this.at;
-    this.write(bytes);
+    this.write(bytes, written);
   }
 }
 
 const blockBytes = 64 * 1024;
-const longBytes = 32 * 1024;
+const freeBlocksMax = 8;
+/** A part of this size is sent without a copy. */
+export const longBytes = 32 * 1024;

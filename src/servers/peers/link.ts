@@ -7,7 +7,7 @@
 import { timingSafeEqual } from "node:crypto";
 import type { TLSSocket } from "node:tls";
 import { StrongroomError } from "../../base/errors.ts";
-import { afterTick } from "../../platform/net/after-tick.ts";
+import { afterTick, beginTick, endTick } from "../../platform/net/after-tick.ts";
 import { decodeError, encodeError } from "./errors.ts";
 import { FrameReader, type FrameType, FrameWriter, frameTypes } from "./frames.ts";
 import { PeerStream, type StreamEvents, type StreamLink } from "./stream.ts";
@@ -35,6 +35,8 @@ export class PeerLink implements StreamLink {
   private readonly server: LinkServer | null;
   private readonly streams = new Map<number, PeerStream>();
   private readonly writer: FrameWriter;
+  private readonly reader = new FrameReader((type, id, payload) => this.frame(type, id, payload));
+  private readonly received: Buffer[] = [];
   private readonly timer: NodeJS.Timeout;
   private scheduled = false;
   private lastId = 0;
@@ -58,24 +60,32 @@ export class PeerLink implements StreamLink {
   constructor(socket: TLSSocket, server: LinkServer | null, onLost: () => void) {
     this.socket = socket;
     this.server = server;
-    this.writer = new FrameWriter((bytes) => void socket.write(bytes));
-    const reader = new FrameReader((type, stream, payload) => this.frame(type, stream, payload));
+    this.writer = new FrameWriter((bytes, written) => void socket.write(bytes, written));
     socket.on("data", (chunk: Buffer) => {
       this.silentChecks = 0;
-      try {
-        reader.receive(chunk);
-      } catch (error) {
-        this.refuse(error);
-      }
+      if (this.received.push(chunk) === 1) setImmediate(this.deliver);
     });
     // After a TLS error, such as a corrupted record, Node would leave the socket open.
     socket.on("error", () => socket.destroy());
     socket.on("close", () => {
+      this.deliver();
       this.end(new StrongroomError("PEER_UNREACHABLE", "the connection was closed"));
       onLost();
     });
     this.timer = setInterval(() => this.check(), checkMs).unref();
   }
+
+  /** Handles all TLS records that have arrived in one tick, so that they share the work at its end. */
+  private readonly deliver = (): void => {
+    beginTick();
+    try {
+      for (const chunk of this.received.splice(0)) this.reader.receive(chunk);
+    } catch (error) {
+      this.refuse(error);
+    } finally {
+      endTick();
+    }
+  };
 
   /** Opens a stream. If the connection is lost, `events.closed` follows. */
   open(service: number, request: Uint8Array, events: StreamEvents): PeerStream {

@@ -48,6 +48,8 @@ class IncomingRelay implements Transport, StreamEvents {
   /** The number of command messages received, and the number that were reported as answered. */
   private received = 0;
   private answered = -1;
+  /** The bytes that the current `flush` has not yet taken from the connection. */
+  private untaken = 0;
   private paused = false;
   /** Received bytes that have not been reported as processed. */
   private owed = 0;
@@ -114,6 +116,7 @@ class IncomingRelay implements Transport, StreamEvents {
 
   flush(): void {
     outputGate.assertOpen();
+    this.untaken = this.connection.writer.pending;
     this.connection.writer.drain(this.take);
     this.unsent.send(this.stream);
     this.sendChanges();
@@ -140,7 +143,9 @@ class IncomingRelay implements Transport, StreamEvents {
   }
 
   private readonly take = (chunk: Chunk, from: number, to: number): void => {
-    this.unsent.add(Buffer.from(chunk.buffer.subarray(from, to)));
+    const bytes = chunk.buffer.subarray(from, to);
+    this.untaken -= bytes.length;
+    if (!this.unsent.sendNow(this.stream, bytes, this.untaken === 0)) this.unsent.add(Buffer.from(bytes));
     this.server.buffers.give(chunk);
   };
 

@@ -125,6 +125,7 @@ export class OutgoingRelay implements Relay, StreamEvents {
   }
 
   send(commands: Buffer): void {
+    if (this.stream !== null && this.commands.sendNow(this.stream, commands, true)) return;
     this.commands.add(commands);
     if (this.stream !== null) this.commands.send(this.stream);
   }

@@ -2,6 +2,7 @@
  * Buffers bytes while the other node is not accepting more, and sends them in order, in chunks.
  * @module
  */
+import { longBytes } from "../frames.ts";
 import type { PeerStream } from "../stream.ts";
 import { pieceBytesMax } from "./messages.ts";
 
@@ -27,6 +28,18 @@ export class Pieces {
   add(bytes: Buffer): void {
     this.waiting.push(bytes);
     this.bytes += bytes.length;
+  }
+
+  /**
+   * Sends one piece without keeping a reference to it, if nothing has to wait.
+   * @param isLast - False if more bytes follow at once.
+   * @returns false if the caller must use `add`.
+   */
+  sendNow(stream: PeerStream, bytes: Buffer, isLast: boolean): boolean {
+    if (this.bytes > 0 || stream.congested || bytes.length >= longBytes) return false;
+    stream.send(isLast ? this.head : this.partHead, bytes);
+    this.sent++;
+    return true;
   }
 
   /** Sends as much as the other node accepts. */
