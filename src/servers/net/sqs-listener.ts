@@ -27,8 +27,8 @@ const idleMsMax = 75_000;
  * iteration. Otherwise every Redis command would wait for the requests of all SQS clients.
  */
 const turnRequestsMax = 4;
-/** At shutdown, clients have this long to read their last replies. */
-const drainMsMax = 1000;
+/** At shutdown, requests in flight have this long to complete. */
+const drainMsMax = 2000;
 
 const limits = {
   headersTimeout: 10_000,
@@ -200,12 +200,11 @@ export class SqsListener {
     if (this.ready.length > 0) setImmediate(this.startSome);
   };
 
-  /** Stops listening, lets waiting receives return, and closes all connections. */
+  /** Stops listening, and closes each connection after its reply. See `SqsService.drain`. */
   async close(): Promise<void> {
     const closed = this.servers
       .splice(0)
       .map((server) => new Promise((done) => server.close(done)));
-    await this.service.drain();
     await withTimeout(keepAliveScheduler, drainMsMax, Promise.all(closed), () => {
       for (const socket of this.sockets) socket.destroy();
       return Promise.all(closed);

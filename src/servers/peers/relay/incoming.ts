@@ -145,7 +145,8 @@ class IncomingRelay implements Transport, StreamEvents {
   private readonly take = (chunk: Chunk, from: number, to: number): void => {
     const bytes = chunk.buffer.subarray(from, to);
     this.untaken -= bytes.length;
-    if (!this.unsent.sendNow(this.stream, bytes, this.untaken === 0)) this.unsent.add(Buffer.from(bytes));
+    if (!this.unsent.sendNow(this.stream, bytes, this.untaken === 0))
+      this.unsent.add(Buffer.from(bytes));
     this.server.buffers.give(chunk);
   };
 
