@@ -75,7 +75,7 @@ export class PeerLink implements StreamLink {
     this.timer = setInterval(() => this.check(), checkMs).unref();
   }
 
-  /** Handles all TLS records that have arrived in one tick, so that they share the work at its end. */
+  /** Handles all received TLS records in one tick, so that they share the work at its end. */
   private readonly deliver = (): void => {
     beginTick();
     try {

@@ -47,7 +47,7 @@ export interface Transport {
   flush(): void;
   /** Notifies a relayed client of changed keys, after the replies written so far. */
   changed?(keys: readonly string[] | null): void;
-  /** Asks the node of a relayed client to continue with the next leader. See `RelayEvents.drain`. */
+  /** Asks a relayed client's node to move to the next leader. See `RelayEvents.drain`. */
   drain?(unfinished: readonly Buffer[] | null): void;
   /** True after `drain`. */
   readonly isDraining?: boolean;

@@ -29,7 +29,7 @@ export class Ledger {
 
 type QueueKind = "list" | "zset" | "stream" | "sqs";
 
-export interface Site {
+interface Site {
   readonly ledger: Ledger;
   /** A key name that no other workload uses. */
   readonly key: string;

@@ -7,7 +7,7 @@
 //                    answered  1 | number of `commands` messages u32 | database u16
 //                    part      2 | parts of replies; more follows
 //                    changed   3 | names of changed keys in JSON, one character per byte; null: all
-//                    drain     4 | null or the words of a command, as in `changed`; needs `canDrain`
+//                    drain     4 | null or a command's words, as in `changed`; needs `canDrain`
 //
 // The first message of the leader is `answered` for 0 messages: it accepts the client.
 /**

@@ -17,7 +17,8 @@ async function stop({ redis, host }: FakeServer, each: (ms: number) => void): Pr
 
 test("clean stop: received commands are answered, and later ones do not run", async () => {
   const server = new FakeServer();
-  const [writer, subscriber] = [server.connect(), server.connect()];
+  const writer = server.connect();
+  const subscriber = server.connect();
   subscriber.call("subscribe news");
   writer.send("incr a", "publish news last", "incr a");
   const tookMs = await stop(server, (ms) => {
