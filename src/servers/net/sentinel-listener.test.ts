@@ -57,11 +57,19 @@ test("sentinel port: it has no other commands, and shares no channels or clients
   const allowed = [...offered.split(" "), "sentinel", "subscribe", "unsubscribe"];
   for (const { name } of data.table.entries)
     if (!allowed.includes(name)) expect(await call(`${name} k`)).toMatch(/^-ERR unknown command/);
-  for (const name of ["list", "kill", "pause", "tracking"])
+  for (const name of ["list", "kill", "pause"])
     expect(await call(`client ${name} 1`)).toMatch(/^-ERR unknown subcommand/);
   expect(await call("info everything")).not.toMatch(/keyspace|memory|strongroom_/i);
   await call("psubscribe *");
   expect(await clientOf(data)("publish news secret")).toBe(":0\r\n");
+});
+
+test("sentinel port: it accepts CLIENT TRACKING, but tracks no keys", async () => {
+  const { sentinel } = await serveBoth({});
+  const call = clientOf(sentinel);
+  await call("hello 3");
+  expect(await call("client tracking on bcast")).toBe("+OK\r\n");
+  expect([...sentinel.clients.values()].map(({ session }) => session.tracking)).toEqual([null]);
 });
 
 test("sentinel port: neither password works on the other port", async () => {

@@ -12,7 +12,7 @@ import { hello } from "./connection/hello.ts";
 import { ping } from "./connection/ping.ts";
 import { quit } from "./connection/quit.ts";
 import { reset } from "./connection/reset.ts";
-import { container } from "./define.ts";
+import { container, command as define } from "./define.ts";
 import { command } from "./introspection/command.ts";
 import type { Field } from "./introspection/info/memory.ts";
 import { info, writeSections } from "./introspection/info.ts";
@@ -61,13 +61,30 @@ function writeRole({ server, reply }: Call): void {
 const named = (commands: readonly ServerCommand[], names: readonly string[]): ServerCommand[] =>
   commands.filter(({ name }) => names.includes(name));
 
+/**
+ * rueidis turns tracking on for every connection. This port has no keys to report, and the real
+ * command would reveal those of the data port.
+ */
+const tracking = define({
+  name: "tracking",
+  arity: -3,
+  flags: ["noscript", "loading", "stale"],
+  summary: "Has no effect, because a sentinel has no keys",
+  run: ({ reply }) => reply.ok(),
+});
+
+const ofOwnClient = named(client.subcommands ?? [], [
+  "getname",
+  "id",
+  "info",
+  "setinfo",
+  "setname",
+]);
+
 export const sentinelPortCommands: readonly ServerCommand[] = [
   auth,
   command,
-  container({
-    ...client,
-    subcommands: named(client.subcommands ?? [], ["getname", "id", "info", "setinfo", "setname"]),
-  }),
+  container({ ...client, subcommands: [...ofOwnClient, tracking] }),
   hello,
   { ...info, run: writeInfo },
   ping,
