@@ -123,8 +123,8 @@ async function findPrimary(nodes: readonly Server[]): Promise<{ primary: Server;
     const primary = nodes[attempt % nodes.length];
     const admin = new Redis({ host, port: primary.port });
     const info = await admin.info("replication");
-    if (info.includes("role:master") && info.includes(`connected_slaves:${nodes.length - 1}`))
-      return { primary, admin };
+    // A follower may also report `role:master`, but has no replicas.
+    if (info.includes(`connected_slaves:${nodes.length - 1}`)) return { primary, admin };
     admin.disconnect();
     await sleep(100);
   }

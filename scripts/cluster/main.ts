@@ -14,7 +14,7 @@ import { chooseLayout } from "./layout.ts";
 import { nodeServices } from "./nodes.ts";
 import { type ClusterOptions, clusterOptions, usage } from "./options.ts";
 import { choosePorts, internalPorts, isFree } from "./ports.ts";
-import { type NodeDirectories, whyNotReady } from "./ready.ts";
+import { groupsAt, type NodeDirectories, whyNotReady } from "./ready.ts";
 import { type Service, Services } from "./services.ts";
 
 const retryMs = 200;
@@ -74,12 +74,22 @@ async function becomesFree(port: number): Promise<boolean> {
 }
 
 /** Makes a node the leader of its group. Any of the founders may have become leader first. */
-async function promote({ name, port }: Service): Promise<void> {
+async function promote(node: Service & NodeDirectories): Promise<void> {
+  const { name, port } = node;
   // ROLE would also call a leader with an overdue lease a follower, which would then resign.
-  if ((await ask(port, "CLUSTER NODES", promotionMsMax)).includes("myself,master")) return;
+  const groups = await groupsAt(node).catch(() => []);
+  if (groups.some(({ leader }) => leader.endsWith(`:${port}`))) return;
   const reply = (await ask(port, "CLUSTER FAILOVER", promotionMsMax)).trim() || "no reply";
   if (reply !== "+OK" && !stopping)
     console.error(`strongroom: ${name} did not become the leader (${reply}); continuing`);
+}
+
+/** The founders of an added group wait until the first group is in cluster mode. */
+async function enableClusterMode(port: number): Promise<void> {
+  const command = "CONFIG SET cluster-enabled yes";
+  const reply = (await ask(port, command, promotionMsMax)).trim() || "no reply";
+  if (reply !== "+OK" && !stopping)
+    console.error(`strongroom: new groups need \`${command}\` (${reply}); send it to port ${port}`);
 }
 
 const options = optionsOrExit();
@@ -117,6 +127,10 @@ const etcdUrls = etcds.map(({ urls }) => urls);
 const services = nodeServices(options, ports, layout, etcdUrls);
 const isNew = services.every((service) => !existsSync(service.dataDir));
 for (const service of services) void supervisor.run(service, options.restartAfterMs);
+if (layout.firstGroups === 1 && options.groups > 1) {
+  await untilReady(services.slice(0, options.nodes));
+  await enableClusterMode(nodes[0]);
+}
 await untilReady(services);
 await Promise.all(services.filter(({ leadsFirst }) => isNew && leadsFirst).map(promote));
 await untilReady(services);

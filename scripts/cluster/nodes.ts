@@ -66,6 +66,7 @@ export function nodeServices(
       group,
       groups: firstGroups,
       founders: nodes,
+      "cluster-enabled": options.clusterEnabled ?? [],
       copies: nodes === 1 ? 1 : [],
       etcd: etcdUrls[homeOf[group]],
       "directory-etcd": homeOf[group] === 0 ? [] : etcdUrls[0],

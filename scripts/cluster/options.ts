@@ -17,6 +17,8 @@ export interface ClusterOptions {
   readonly nodes: number;
   /** Number of etcds that hold logs. If there are several, the directory has another one. */
   readonly etcds: number;
+  /** The setting of the same name, which is passed to every node. */
+  readonly clusterEnabled: string | undefined;
   /** Time for which a node stays down. */
   readonly restartAfterMs: number;
   /** The backup flags, which are passed to every node. */
@@ -34,6 +36,8 @@ Options:
   --nodes <n>          number of nodes in each group (default 3)
   --groups <n>         number of groups, which divide the hash slots (default 1)
   --etcds <n>          number of etcds among which the groups are spread (default 1)
+  --cluster-enabled <yes|no>
+                       whether a new cluster of one group serves cluster clients (default no)
   --sqs-port <n>       SQS port of the first node
   --sentinel-port <n>  Sentinel port of the first node
   --restart-after <s>  seconds until a node that has exited starts again (default 0)
@@ -61,6 +65,7 @@ export function clusterOptions(argv: readonly string[]): ClusterOptions {
       groups: { ...text, default: "1" },
       etcds: { ...text, default: "1" },
       "restart-after": { ...text, default: "0" },
+      "cluster-enabled": text,
       backup: text,
       "backup-endpoint": text,
       "backup-addressing": text,
@@ -76,7 +81,11 @@ export function clusterOptions(argv: readonly string[]): ClusterOptions {
   if (values.backup?.includes("://") === false) values.backup = resolve(values.backup);
   const backup = Object.entries(values).filter(([name]) => name.startsWith("backup"));
   const groups = integer("groups", values.groups, 1, 100);
+  const clusterEnabled = values["cluster-enabled"];
+  if (![undefined, "yes", groups === 1 && "no"].includes(clusterEnabled))
+    throw new Error("--cluster-enabled must be yes or, with one group, no");
   return {
+    clusterEnabled,
     backup: backup.flatMap(([name, value]) => [`--${name}`, String(value)]),
     dataDir: resolve(values["data-dir"]),
     port: integer("port", values.port, 1, 65_000),

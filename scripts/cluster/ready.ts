@@ -40,11 +40,14 @@ async function requireReadyz({ dataDir, stateDir }: NodeDirectories): Promise<vo
   if (response.statusCode !== 200) throw new Error(body.trim());
 }
 
-async function slotMapOf({ dataDir, stateDir }: NodeDirectories): Promise<string> {
+export async function groupsAt({ dataDir, stateDir }: NodeDirectories) {
   // Loading the client takes half as long as starting a node.
   const { connectAdmin } = await import("../../src/servers/admin/client.ts");
-  const { groups } = await connectAdmin(findNode(disk, stateDir, dataDir)).getSlots();
-  const lines = groups.map(
+  return (await connectAdmin(findNode(disk, stateDir, dataDir)).getSlots()).groups;
+}
+
+async function slotMapOf(node: NodeDirectories): Promise<string> {
+  const lines = (await groupsAt(node)).map(
     ({ group, slots, leader }) => `group ${group} has ${slots} at ${leader || "no leader"}`,
   );
   return lines.sort().join(", ");

@@ -36,6 +36,8 @@ const featureLevels = {
   "search-hybrid": 2,
   /** ACKED and CLAIM do not examine the same backlog of pending entries again. */
   "stream-backlog-skipping": 2,
+  /** All nodes obey `cluster-enabled no`, so a group can look like one standalone server. */
+  "standalone-identity": 3,
 } as const;
 
 export type Feature = keyof typeof featureLevels;
@@ -56,6 +58,7 @@ const summaries: Readonly<Record<Feature, string>> = {
   "search-languages": "languages and other new index options",
   "search-svs-vamana": "languages and other new index options",
   "search-hybrid": "FT.HYBRID over several groups",
+  "standalone-identity": "standalone mode for a cluster",
 };
 
 /** Describes the changes that a database at this level lacks. */

@@ -72,6 +72,13 @@ export function setParameters(server: ServerContext, settings: Settings, logger:
         "to limit the cache",
     );
   warnOfRefusedWrites(server, logger);
+  const { "cluster-enabled": configured } = settings;
+  const stored = server.settings.get("cluster-enabled");
+  if (configured !== undefined && configured !== stored)
+    logger.warn(
+      `cluster-enabled ${configured} has no effect, because this cluster has cluster-enabled ` +
+        `${stored}. Correct the setting or, in a cluster with one group, use CONFIG SET`,
+    );
 }
 
 /** Warns of parameters that are valid, but leave the node unable to store anything. */

@@ -135,6 +135,7 @@ function nodeOptions(settings: Settings): NodeOptions {
     peerKeyMin: settings["peer-key-min"],
     keepsLeader: settings["keep-leader"],
     founders: settings.founders,
+    clusterEnabled: settings["cluster-enabled"] && settings["cluster-enabled"] === "yes",
     backup: settings.backup,
     ...bucketOptionsOf(settings),
     backupAppendOnly: settings["backup-append-only"],

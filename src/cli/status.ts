@@ -36,6 +36,11 @@ function backupFacts(backup: BackupStatus): string[][] {
   ];
 }
 
+export const clientAdvice = {
+  standalone: "use a standalone client, through any node or a load balancer (cluster-enabled no)",
+  cluster: "use a client for Redis Cluster, starting from any node (cluster-enabled yes)",
+} as const;
+
 /** The lines of the output. */
 export function renderStatus(status: NodeStatus, machines?: MachineReport): string[] {
   const { log, store, resident, active } = status;
@@ -47,6 +52,7 @@ export function renderStatus(status: NodeStatus, machines?: MachineReport): stri
     ["state", `${status.state}${reason === undefined ? "" : `: ${reason}`}`],
     ...(refused ? [["writes", `REFUSED: ${status.writesRefused}`]] : []),
     ...(machines ? [["failover", failoverVerdict(machines)]] : []),
+    ...(status.clientMode ? [["clients", clientAdvice[status.clientMode]]] : []),
     ["encryption", status.encryption ? "on" : "OFF: all data is written as plaintext"],
     ["durability", status.appendfsync ? everysecText : "each write is durable before its reply"],
     ["cryptography", cryptographyOf(status)],

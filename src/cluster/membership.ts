@@ -171,6 +171,8 @@ export class Membership implements ClusterRole {
     const changes = () => listChanges(engine.slots.rows, trust.accepted);
     const mustList = (): boolean => this.isListCurrent && changes().length > 0;
     jobs.whileLeading("group-list", every(mustList), () => engine.slots.change(changes()));
+    const owesIdentity = (): boolean => engine.identity.isOwed && replica.proposer.writes === 0;
+    jobs.whileLeading("identity", every(owesIdentity), () => engine.identity.found());
     const publishing: JobOptions = {
       everyMs: checkMs,
       backoff: checkMs,
@@ -237,7 +239,12 @@ export class Membership implements ClusterRole {
     this.shareList();
     if (this.log.leads) this.checkLeader();
     if (!this.leadership.serves || !node.keeper.exists) return;
-    node.cluster?.groups?.publish(engine.slots.text, this.log.self.incarnation);
+    const { slots, identity } = engine;
+    node.cluster?.groups?.publish(
+      slots.text,
+      this.log.self.incarnation,
+      !identity.isClusterEnabled,
+    );
     if (this.publisher.isStale) this.publishing.runNow();
   }
 

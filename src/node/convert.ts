@@ -66,6 +66,12 @@ async function flushAs(replica: Replica, generation: number): Promise<void> {
   await keeper.write({ ...keeper.document, generation, historyId, ...cleared });
 }
 
+/** @throws the reason why the node refuses writes. */
+async function recordIdentity(replica: Replica, isClusterEnabled: boolean): Promise<void> {
+  if (replica.writeRefusal !== null) throw replica.writeRefusal;
+  await replica.engine.identity.record(isClusterEnabled);
+}
+
 /** Uploads the entries that are about to be deleted, as a clean stop does. */
 async function completeBackup(replica: Replica): Promise<void> {
   const { destination } = replica.node;
@@ -91,6 +97,9 @@ async function dropOwnLog(stopped: StoppedNode, continuesBackup: boolean): Promi
   let replica: Replica | null = null;
   if (found === null || !isMember(disk, dataDir, found.document)) {
     replica = await stopped.withLog(continuesBackup);
+    // Data that was restored or detached from a cluster still has the identity of that cluster.
+    if (options.clusterEnabled !== undefined || !replica.engine.identity.isRecorded)
+      await recordIdentity(replica, options.clusterEnabled ?? false);
     // No earlier copy has this entry, so none can serve alone if the member's volume is missing.
     await replica.notePosition();
     if (continuesBackup) await completeBackup(replica);
@@ -155,7 +164,9 @@ export async function detach(stopped: StoppedNode): Promise<Position> {
     removeLeftovers(stopped.system);
     createSegmentLog(disk, keyringGroup(dataDir).log, place, position.index + 1);
   }
+  const single = await stopped.withLog();
+  if (!single.engine.identity.isRecorded) await recordIdentity(single, true);
   // The flush also replaces the node id of a store that came from another node.
-  await flushAs(await stopped.withLog(), 0);
+  await flushAs(single, 0);
   return position;
 }

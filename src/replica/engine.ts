@@ -64,6 +64,7 @@ import type { ExpiryCycle } from "./records/active-expiry.ts";
 import type { RecordLoader } from "./records/record-loader.ts";
 import { BlockedClients } from "./reply/blocked-clients.ts";
 import { KeyEventQueue } from "./reply/key-events.ts";
+import { GroupIdentity, type IdentityDeps } from "./shared/group-identity.ts";
 import { GroupSlots, type InitialSlots } from "./shared/group-slots.ts";
 import { ReplicatedUsers } from "./shared/replicated-users.ts";
 import { ReplicatedSettings } from "./shared/shared-settings.ts";
@@ -97,6 +98,7 @@ interface EngineDeps extends AdmissionDeps, ReadRunnerDeps {
   /** See `Replica.notePosition`. */
   readonly notePosition: () => Promise<void>;
   readonly initialSlots: InitialSlots;
+  readonly identity: IdentityDeps;
   readonly primitives: Hasher;
   readonly status: () => NodeStatus;
   readonly redisReplicas: () => RedisReplicas | null;
@@ -111,6 +113,7 @@ export class GroupEngine implements Engine {
   /** Set by `serve`. */
   users!: UserDirectory;
   readonly slots: GroupSlots;
+  readonly identity: GroupIdentity;
   readonly probe: CommandProbe;
   readonly observers: Observers;
   readonly activity: Activity;
@@ -143,6 +146,7 @@ export class GroupEngine implements Engine {
         for (const observer of deps.observers.all) observer.slotsChanged?.();
       },
     );
+    this.identity = new GroupIdentity(this.slots, deps.identity);
     this.probe = deps.probe;
     this.observers = deps.observers;
     this.activity = deps.activity;

@@ -421,6 +421,11 @@ export class Replica implements ReplicaParts {
         first: this.node.cluster?.groups?.firstSlots ?? null,
         givenUp: this.node.keeper.document.givenUpSlots,
       },
+      identity: {
+        configured: this.node.options.clusterEnabled,
+        isNew: () => this.machine.timeMs === 0 && this.node.cluster?.groups?.firstSlots === null,
+        featureLevel: () => this.control.featureLevel,
+      },
       scripts,
       probe,
       observers,

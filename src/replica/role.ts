@@ -70,6 +70,8 @@ export class Role {
     const ended = this.endOldWaits();
     // If this fails, the next leader retries.
     engine.slots.claim(this.mayBeAlone).catch(() => {});
+    // If this fails, the job `identity` retries, and reports the error.
+    engine.identity.found().catch(() => {});
     this.state.change({ kind: "take-over" });
     return ended;
   }

@@ -14,7 +14,7 @@ import type { SegmentStore } from "../storage/store/segments/store.ts";
 import type { ClusterStatus, KeyStatus, NodeStatus, ScrubStatus } from "./api/api.ts";
 import type { GroupBackup } from "./api/backup-api.ts";
 import type { ClusterRole } from "./api/cluster-role.ts";
-import type { SaveStatus } from "./api/engine-api.ts";
+import type { Engine, SaveStatus } from "./api/engine-api.ts";
 import type { ErasureSummary } from "./api/erasure-api.ts";
 import { definePeerCall } from "./api/peer-call.ts";
 import type { RedisReplicas } from "./api/redis-replicas-api.ts";
@@ -34,6 +34,7 @@ interface StatusSource {
   >;
   readonly executor: { readonly waiting: boolean };
   readonly storageKeys: { readonly mayWrite: boolean };
+  readonly engine: Pick<Engine, "identity">;
   readonly machine: StateMachine;
   readonly applier: ApplyLoop;
   readonly databases: Databases;
@@ -121,9 +122,15 @@ export function statusOf(group: StatusSource): NodeStatus {
     ...(group.search.isRebuilding ? { rebuildsSearch: true } : {}),
     scrub: group.scrubber.status,
     ...(erasure === null ? {} : { erasure }),
-    ...(cluster === null ? {} : { cluster: roleOf(group, cluster) }),
+    ...(cluster === null ? {} : { cluster: roleOf(group, cluster), ...clientModeOf(group) }),
     ...(group.backup === null ? {} : { backup: group.backup.status() }),
   };
+}
+
+/** The store of a member that is not serving may be outdated or closed. */
+function clientModeOf({ state, engine }: StatusSource): Pick<NodeStatus, "clientMode"> {
+  if (!state.isServing || stateOf(state) !== "serving") return {};
+  return { clientMode: engine.identity.isClusterEnabled ? "cluster" : "standalone" };
 }
 
 export const statusCall = definePeerCall(

@@ -5,11 +5,12 @@
 
 import { rmSync } from "node:fs";
 import { connect } from "node:net";
-import { Redis } from "ioredis";
+import { Cluster, Redis } from "ioredis";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { pause, until } from "../../src/platform/testing/wait.ts";
 import { checkCaches } from "../support/caches.ts";
 import { LocalCluster } from "../support/cluster.ts";
+import { runProgram } from "../support/commands.ts";
 import { defaultFailureTimeout } from "../support/program.ts";
 import { Client } from "../support/resp.ts";
 
@@ -103,11 +104,35 @@ test("cluster: CLUSTER FAILOVER promotes its node even if the leader has just di
   });
 });
 
+test("cluster: every node is a standalone master, until CONFIG SET changes all", async () => {
+  const leader = await cluster.leader();
+  const follower = cluster.nodes.find(({ name }) => name !== leader.name) ?? leader;
+  const place = ["--data-dir", follower.dataDir, "--state-dir", follower.stateDir];
+  const clients = await Promise.all(cluster.nodes.map((node) => Client.open(node)));
+  const requireHello = async (text: string): Promise<void> => {
+    for (const client of clients)
+      await expect.poll(async () => String(await client.call("HELLO"))).toContain(text);
+  };
+  const admin = await Client.open(follower);
+  await requireHello("standalone,role,master");
+  expect((await runProgram(["status", ...place])).output).toContain("use a standalone client");
+  await admin.call("CONFIG", "SET", "cluster-enabled", "yes");
+  await requireHello("mode,cluster");
+  expect((await runProgram(["cluster", "status", ...place])).output).toContain("Redis Cluster");
+  const routed = new Cluster([{ host: "127.0.0.1", port: follower.port }]);
+  expect(await routed.set("routed", "1")).toBe("OK");
+  routed.disconnect();
+  await admin.call("CONFIG", "SET", "cluster-enabled", "no");
+  await requireHello("standalone,role,master");
+  for (const client of [admin, ...clients]) client.close();
+});
+
 test("cluster: ACL users are the same on every node, and every node enforces them", async () => {
   const leader = await cluster.leader();
   const follower = cluster.nodes.find(({ name }) => name !== leader.name) ?? leader;
   const admin = new Redis({ port: follower.port });
   await admin.set("secret", "value");
+  await admin.config("SET", "cluster-enabled", "yes");
   expect(await admin.call("ACL", "SETUSER", "ann", "on", ">pw", "~mine:*", "+@all")).toBe("OK");
   for (const { port } of cluster.nodes) {
     await expect.poll(() => admin.call("ACL", "GETUSER", "ann")).not.toBeNull();
@@ -125,6 +150,7 @@ test("cluster: ACL users are the same on every node, and every node enforces the
   const count = await admin.cluster("COUNTKEYSINSLOT", slot);
   expect(await admin.multi().cluster("COUNTKEYSINSLOT", slot).exec()).toEqual([[null, count]]);
   expect(await admin.call("ACL", "DELUSER", "ann")).toBe(1);
+  await admin.config("SET", "cluster-enabled", "no");
   admin.disconnect();
 });
 

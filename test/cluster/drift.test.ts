@@ -21,7 +21,7 @@ let etcd: EtcdCluster;
 async function serverOf(group: number, more = backup, place = {}): Promise<Server> {
   const member = `--group ${group} --founders 1 --copies 1 --recovery-wait-ms 0`.split(" ");
   const flags = ["--etcd", etcd.endpoints[0], "--peer-port", `${await freePort()}`, ...member];
-  servers.push(new Server({ kek, flags: [...flags, ...more], ...place }));
+  servers.push(new Server({ kek, flags: [...flags, "--cluster-enabled=yes", ...more], ...place }));
   return servers[servers.length - 1];
 }
 

@@ -4,7 +4,7 @@
 // @module-tag etcd
 
 import { join } from "node:path";
-import { Cluster } from "ioredis";
+import { Cluster, Redis } from "ioredis";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { extendLayout } from "../../scripts/cluster/layout.ts";
 import { type ListedProcess, LocalCluster } from "../support/cluster.ts";
@@ -46,9 +46,9 @@ const isHealthy = () =>
 
 beforeAll(async () => {
   cluster = await LocalCluster.start(undefined, ["--nodes", "1"]);
-  client = connect();
-  for (const tenant of tenants) await client.set(tenant, value);
-  client.disconnect();
+  const standalone = new Redis({ port: cluster.nodes[0].port });
+  for (const tenant of tenants) await standalone.set(tenant, value);
+  standalone.disconnect();
   await cluster.stop();
   const grown = ["--nodes", "1", "--groups", "3", "--etcds", "3"];
   cluster = await LocalCluster.start(cluster.folder, grown);

@@ -44,6 +44,7 @@ async function flagsOf(group: number, founders: number, place: string[]): Promis
     `${group}`,
     "--peer-port",
     `${await freePort()}`,
+    "--cluster-enabled=yes",
     ...size,
     ...backup,
   ];

@@ -11,7 +11,7 @@ import { planClearStart } from "../../src/control/planning.ts";
 import { entryHeaderBytes, writeEntryHeader } from "../../src/formats/codec/log-entry.ts";
 import { fresh, type TestNode } from "../../src/node/testing/harness.ts";
 import { systemRandom } from "../../src/platform/crypto/random.ts";
-import { until } from "../../src/platform/testing/wait.ts";
+import { pause, until } from "../../src/platform/testing/wait.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { AttackedCluster, replicaOf } from "../support/hostile.ts";
 
@@ -148,6 +148,21 @@ test("hostile etcd: junk in any other key stops nobody for long", async () => {
   await inStep([node, second]);
   expect(await second.run("get", "n")).toContain("1");
   expect(await second.node.cluster?.stopped()).toEqual([{ nodeId: "gone", clientAddress: "?" }]);
+});
+
+test("hostile etcd: the leader corrects the mode for which another group waits", async () => {
+  const first = await cluster.open("a", { clusterEnabled: false });
+  const shows = (mode: string) =>
+    until(async () => String(await cluster.get("cluster-enabled")) === mode);
+  await shows("no");
+  await cluster.delete("cluster-enabled");
+  await shows("no");
+  const opening = cluster.open("b", { group: 1 });
+  expect(await Promise.race([opening.then(() => "founded"), pause(1000)])).not.toBe("founded");
+  await first.node.engine.identity.set(true);
+  await opening;
+  await cluster.put("cluster-enabled", "no");
+  await shows("yes");
 });
 
 test("hostile etcd: another number of groups takes no slots from a group", async () => {

@@ -34,7 +34,10 @@ async function lackOf(hosts: readonly string[]): Promise<string | null> {
   if (masters.length !== 1) return `the group of ${hosts[0]} has ${masters.length} masters`;
   for (const host of hosts) {
     const info = String(await ask(host, ["CLUSTER", "INFO"]));
-    if (!info.includes("cluster_state:ok")) return `${host} does not say cluster_state:ok`;
+    const isStandalone = info.includes("cluster support disabled");
+    const text = isStandalone ? String(await ask(host, ["INFO", "replication"])) : info;
+    const expected = isStandalone ? "role:master" : "cluster_state:ok";
+    if (!text.includes(expected)) return `${host} does not say ${expected}`;
   }
   // This write has no key, so every group executes it. The clients store no functions.
   const reply = await ask(masters[0], ["FUNCTION", "FLUSH"]);

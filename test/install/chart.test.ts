@@ -170,6 +170,18 @@ test("chart: another group gets its own etcd, and changes no pod of the existing
   }
 });
 
+test("chart: only a new installation with several groups starts in cluster mode", () => {
+  const modeOf = (objects: Manifest[]) => {
+    const { env } = setsOf(objects)["db-strongroom"].template.spec.containers[0];
+    const { valueFrom } = env.find(({ name }: Manifest) => name === "STRONGROOM_CLUSTER_ENABLED");
+    const { name, key, optional } = valueFrom.configMapKeyRef;
+    expect(optional).toBe(true);
+    return objects.find(({ metadata }) => metadata.name === name)?.data[key];
+  };
+  expect(modeOf(groupsOf("cluster.groups=1"))).toBeUndefined();
+  expect(modeOf(groupsOf("cluster.groups=2"))).toBe("yes");
+});
+
 test("chart: groups can use existing etcds, each with its own certificate", () => {
   const home = "etcd.homes.1.endpoints={https://b:1},etcd.homes.1.tlsSecret=b";
   const sets = setsOf(groupsOf(`cluster.groups=3,etcd.endpoints={https://a:1},${home}`));

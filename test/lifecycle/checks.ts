@@ -57,6 +57,13 @@ function requireCurrentPassword(cluster: Cluster, node: Node): Promise<void> {
   );
 }
 
+function requireClientMode(cluster: Cluster, node: Node): Promise<void> {
+  return cluster.site.eventually(`${node.name} is in ${cluster.clientMode} mode`, async () => {
+    const info = await cluster.session(node, (client) => client.call("INFO", "server"));
+    assert.equal(/redis_mode:(\w+)/.exec(String(info))?.[1], cluster.clientMode);
+  });
+}
+
 /** A supervisor would hide the exit of its node. Only a start without a majority may fail. */
 function requireNoRestart({ site, nodes }: Cluster): void {
   const lines = nodes.flatMap(({ name }) => site.logOf(name).split("\n"));
@@ -69,6 +76,7 @@ export async function checkCluster({ cluster, writer, choices }: Operator): Prom
   await writer.ballast.checkSample(choices);
   await requireHealthy(cluster, choices.of(cluster.nodes));
   await Promise.all(cluster.nodes.map((node) => requireCurrentPassword(cluster, node)));
+  await Promise.all(cluster.nodes.map((node) => requireClientMode(cluster, node)));
   requireNoRestart(cluster);
   const files = await filesWithPlaintext(cluster);
   assert(files.length === 0, `these files contain plaintext: ${files.join(", ")}`);

@@ -61,6 +61,8 @@ export class Cluster {
   overrides: (node: Node) => object = () => ({});
   private nodeCount = 0;
   private kekCount = 0;
+  /** The mode that every node must report to clients. */
+  clientMode: "standalone" | "cluster" = "standalone";
 
   constructor(site: Site) {
     this.site = site;

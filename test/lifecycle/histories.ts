@@ -82,6 +82,7 @@ async function restored(operator: Operator): Promise<void> {
 
 /** The feature level stays at 1 until the walk chooses `upgrade`. */
 async function createdByFirstRelease(operator: Operator): Promise<void> {
+  operator.cluster.clientMode = "cluster";
   const nodes = operator.cluster.addMissing(0);
   const program = firstRelease();
   for (const node of nodes) node.program = program;

@@ -20,6 +20,7 @@ has_keys
 before=$(pods '{.items[*].metadata.uid}')
 
 step "a second group restarts no pod"
+prints '^OK$' cli config set cluster-enabled yes
 values=$values,cluster.groups=2
 tls=(-c)
 deploy "$NEW" $values

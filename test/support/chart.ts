@@ -75,6 +75,8 @@ export function preparePod(objects: readonly Manifest[], existing: Entries, top:
   };
   for (const { secretRef } of envFrom) Object.assign(environment, entries[secretRef.name]);
   for (const { name, value, valueFrom } of env) {
+    // This optional variable exists only with several groups.
+    if (valueFrom?.configMapKeyRef) continue;
     const secret = valueFrom?.secretKeyRef;
     const text = secret ? entries[secret.name][secret.key] : (value ?? "db-strongroom-0");
     environment[name] = String(text)

@@ -44,7 +44,8 @@ export class AttackedCluster {
 
   /** Starts the node of this name, on the disk that it had before. */
   async open(name: string, given: NodePlace & Partial<NodeOptions> = {}): Promise<TestNode> {
-    const { group = 0, count = 1, documentReads = Infinity, ...options } = given;
+    const { group = 0, count = 1, documentReads = Infinity, ...rest } = given;
+    const options = { clusterEnabled: true, ...rest };
     const disk = this.disks.get(name) ?? new MemoryDisk();
     this.disks.set(name, disk);
     const port = await freePort();

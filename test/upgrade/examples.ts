@@ -30,8 +30,10 @@ const newOptions = (words: string) =>
     results: [/is not supported/, /OK$/],
   }) as const;
 
-/** The nonces of a backup are not visible to clients, so the restores check them. */
-const table: Record<Exclude<Feature, "derived-part-nonces">, Omit<Example, "feature">> = {
+/** No data command shows these changes. The restores check the nonces of a backup. */
+type WithoutExample = "derived-part-nonces" | "standalone-identity";
+
+const table: Record<Exclude<Feature, WithoutExample>, Omit<Example, "feature">> = {
   "json-condition-any-match": {
     commands: "JSON.SET NAME $ [[1],[1,2],[2]]; JSON.DEL NAME $[?(@[*]!=1)]",
     results: [/^OK,2$/, /^OK,1$/],

@@ -61,7 +61,8 @@ cluster:
   # The number of nodes in each group.
   nodes: 3
   # Each group has its own nodes and its own etcd, and clients of several groups need the cluster
-  # mode. Raise the number to add groups, and then run `strongroom cluster balance`. Never lower it.
+  # mode. To add groups, send `CONFIG SET cluster-enabled yes`, raise the number, and then run
+  # `strongroom cluster balance`. Never lower it.
   groups: 1
   # Groups that `strongroom cluster remove-group` has removed. They get no pods.
   removedGroups: []

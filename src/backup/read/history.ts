@@ -5,7 +5,7 @@
  */
 import { detachBuffer } from "../../base/bytes.ts";
 import type { Keystore } from "../../crypto/keystore.ts";
-import type { BasePlace, DataKey, Progress } from "../../formats/backup/content.ts";
+import type { Author, BasePlace, DataKey, Progress } from "../../formats/backup/content.ts";
 import type { ShippedEntry } from "../../formats/backup/entries.ts";
 import { cutFromIn } from "../../formats/codec/control.ts";
 import type { TimelineReader } from "./timeline.ts";
@@ -14,6 +14,8 @@ import type { TimelineReader } from "./timeline.ts";
 export interface EntryBatch extends Pick<Progress, "timeMs" | "sessions"> {
   /** The record's number. */
   readonly number: number;
+  /** The node that wrote the following records, if this one starts a writer epoch. */
+  readonly author: Author | null;
   /** Valid until the reader is closed. */
   readonly keys: readonly DataKey[];
   /** The entries as logged, still encrypted under a log key. Valid until the next batch is read. */
@@ -42,8 +44,9 @@ export async function* historyAfter(
     const hasNew = content.kind === "entries" && lastIndex > applied;
     const all = hasNew ? await reader.entries(header.number, content) : [];
     const entries = all.slice(all.length - (lastIndex - applied));
-    const keys = content.kind === "writer-epoch" ? content.keys : [];
-    yield { number: header.number, timeMs, sessions, keys, entries, dropped: droppedIn(entries) };
+    const { keys, author } = content.kind === "writer-epoch" ? content : { keys: [], author: null };
+    const dropped = droppedIn(entries);
+    yield { number: header.number, timeMs, sessions, author, keys, entries, dropped };
     if (all.length > 0) detachBuffer(all[0].entry);
     applied = Math.max(applied, lastIndex);
   }

@@ -23,6 +23,8 @@ export interface Survey extends Point {
   readonly skips: ReadonlyMap<number, Skip>;
   /** The slot rows at the base backup, and after each later change. */
   readonly steps: readonly SlotStep[];
+  /** False if the database was a single node at this point. */
+  readonly wasCluster: boolean;
 }
 
 type Goal = Exclude<Target, { by: "newest" }>;
@@ -100,10 +102,13 @@ async function surveyFrom(
       commands.read(entry, (code, _, args) => slots.note(code, args, index, before));
   });
   const step = `group ${name.group}: checking the log`;
+  let { generation } = content;
   try {
     for await (const entryBatch of historyAfter(reader, base, head.header.number)) {
       checkSignal(source);
       commands.enter(entryBatch);
+      if (entryBatch.number > base.record && !walk.isReached)
+        generation = entryBatch.author?.generation ?? generation;
       walk.take(entryBatch);
       source.progress(step, (walk.lastIndex - base.index) / Math.max(1, endIndex - base.index));
       if (walk.isPast && walk.lastIndex >= endIndex) break;
@@ -113,5 +118,6 @@ async function surveyFrom(
     source.warn(`a later part of the backup is corrupted: ${error.message}`);
   }
   if (!walk.isReached) throw unavailable(`entries after ${walk.point.index} are missing`);
-  return { ...walk.point, overview, base, skips: walk.skips, steps: slots.steps };
+  const wasCluster = generation > 0;
+  return { ...walk.point, overview, base, skips: walk.skips, steps: slots.steps, wasCluster };
 }

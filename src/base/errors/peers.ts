@@ -384,6 +384,14 @@ export const peerErrors = {
     kept: "nothing was changed",
     todo: "see which group owns them with `strongroom cluster slots`",
   },
+  SLOTS_STANDALONE: {
+    retryable: false,
+    what: "the cluster is in standalone mode, and its clients could not use a second group",
+    kept: "nothing was changed",
+    todo:
+      "send `CONFIG SET cluster-enabled yes` to a node of group 0, and switch all applications " +
+      "to cluster clients",
+  },
   SLOTS_GROUP_UNKNOWN: {
     retryable: false,
     what: "the target group does not exist or is the same as the source",

@@ -8,6 +8,7 @@ import { change } from "../admin/call.ts";
 import { print } from "../admin/print.ts";
 import { addTarget, clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
+import { clientAdvice } from "../status.ts";
 import { addAssignSlots } from "./assign-slots.ts";
 import { diagnose, renderDiagnosis } from "./examine.ts";
 import { addFailover } from "./failover.ts";
@@ -35,14 +36,18 @@ export function addCluster(
     .addHelpText("after", "\nExample:\n  $ strongroom cluster status --data-dir rooms")
     .action(async (options: Options) => {
       const client = await clientOf(context, options);
-      const { machines } = await client.status({ examineMachines: true });
+      const {
+        machines,
+        node: { clientMode },
+      } = await client.status({ examineMachines: true });
       // Only etcd knows the stopped nodes.
       const members =
         machines?.hasMajority === false
           ? (await client.getCluster({ runningOnly: true })).members
           : await allMembers(context, options);
-      print(context, options, { members, ...machines }, () => [
+      print(context, options, { members, clientMode, ...machines }, () => [
         ...renderMembers(members),
+        ...(clientMode ? ["", `clients: ${clientAdvice[clientMode]}`] : []),
         ...(machines ? ["", ...renderMachines(machines)] : []),
       ]);
     });

@@ -68,8 +68,9 @@ function addConversion(
   how: "attach" | "detach",
   { context, parts }: { context: CliContext; parts: StoppedParts },
 ): void {
+  const shown = how === "attach" ? [...ofDirectories, "cluster-enabled"] : ofDirectories;
   const example = `strongroom cluster ${how} --data-dir rooms --kek file:/etc/strongroom/kek`;
-  addFlags(command, (name) => ofDirectories.includes(name))
+  addFlags(command, (name) => shown.includes(name))
     .option("--default-key-file", "without --kek: use ~/.strongroom/kek; this is the default")
     .addHelpText("after", `\nExample:\n  $ ${example}`)
     .action(async (options: Options) => {

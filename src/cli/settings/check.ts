@@ -53,11 +53,11 @@ export function checkMemory(settings: Settings, memoryBytes: number): void {
 
 /** Rejects redis.conf lines that guarantee more than the other settings provide. */
 function checkFile(settings: Settings): void {
-  const { clustered, users, origins } = settings.file;
-  if (clustered !== undefined && settings.etcd.length === 0)
+  const { users, origins } = settings.file;
+  if (settings["cluster-enabled"] === "yes" && settings.etcd.length === 0)
     throw invalid(
-      `${clustered}: cluster-enabled: this node is not part of a cluster. Set --etcd, or remove ` +
-        "the line",
+      `${origins.get("cluster-enabled") ?? "--cluster-enabled"}: cluster-enabled: this node is ` +
+        "not part of a cluster. Run `cluster init`, set --etcd, or remove the setting",
     );
   if (users !== "" && settings.aclfile !== undefined)
     throw invalid(

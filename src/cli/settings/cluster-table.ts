@@ -23,6 +23,13 @@ export const clusterSettings = {
     default: undefined,
     help: "program for that etcd; default: the one that comes with Strongroom, or else from PATH",
   },
+  "cluster-enabled": {
+    kind: "choice",
+    choices: ["yes", "no"],
+    default: undefined,
+    defaultText: "no for one group",
+    help: "whether a new cluster looks like a Redis Cluster to clients; later, use CONFIG SET",
+  },
   "sentinel-name": {
     kind: "list",
     placeholder: "name",

@@ -42,7 +42,6 @@ export const renamed: ReadonlyMap<string, string> = new Map([
 
 /** The lines of redis.conf that are neither settings of `serve` nor parameters of CONFIG SET. */
 export const directives: ReadonlySet<string> = new Set([
-  "cluster-enabled",
   "dir",
   "include",
   "rename-command",
@@ -78,8 +77,6 @@ export class FileSettings {
   readonly withoutEffect: Place[] = [];
   /** The value of `requirepass-digest`, if `given` does not have the password. */
   password: { readonly digest: string; readonly origin: Origin } | undefined;
-  /** The `cluster-enabled yes` line. */
-  clustered: Origin | undefined;
   /** The `appendfsync` line. */
   fsync: { readonly text: string; readonly origin: Origin } | undefined;
   /** The `dir` line. */
@@ -155,12 +152,7 @@ export class FileSettings {
     } else if (name === "dir") this.directory = { path: textOf(onlyWord(entry)), origin };
     else if (name === "rename-command") this.renames = withRename(this.renames, entry);
     else if (name === "requirepass" || name === digestName) this.takePassword(entry);
-    else if (name === "cluster-enabled") {
-      const word = onlyWord(entry).toLowerCase();
-      if (word !== "yes" && word !== "no") throw invalid(origin, "must be yes or no");
-      this.clustered = word === "yes" ? origin : undefined;
-      this.withoutEffect.push({ name, origin });
-    } else if (name === "appendfsync") this.takeFsync(entry);
+    else if (name === "appendfsync") this.takeFsync(entry);
     else {
       const own = renamed.get(name) ?? (name === "lua-time-limit" ? canonical(name) : name);
       const row = findSetting(own);

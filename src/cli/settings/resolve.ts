@@ -39,7 +39,7 @@ type ValueOf<Row> = Row extends SwitchSetting
   : Row extends ListSetting
     ? readonly string[]
     : Row extends ChoiceSetting
-      ? Row["choices"][number]
+      ? Row["choices"][number] | Row["default"]
       : Row extends SizeSetting | CountSetting | DurationSetting
         ? undefined extends Row["default"]
           ? number | undefined
@@ -70,8 +70,6 @@ export interface FromFile {
    * `storedPasswords`.
    */
   readonly passwordDigest: string | undefined;
-  /** The `cluster-enabled yes` line. */
-  readonly clustered: Origin | undefined;
   readonly withoutEffect: readonly Place[];
 }
 
@@ -167,7 +165,6 @@ function restOf(file: FileSettings, name: string, used: Origins, fsync: unknown)
     includesUsers: file.includesUsers,
     renames: file.renames,
     passwordDigest: used.has("requirepass") ? undefined : file.password?.digest,
-    clustered: file.clustered,
     withoutEffect,
   };
 }

@@ -19,7 +19,7 @@ const sections: readonly (readonly [heading: string, names: RegExp])[] = [
   ["Storage:", /^(appendfsync|cache-warmup|flush-.*|scrub-interval|segment-bytes|log-file-bytes)$/],
   ["Backup:", /^backup/],
   ["Console, metrics and health checks:", /^(admin-.*|health-.*|accept-risk)$/],
-  ["Cluster:", /^(etcd(-dir|-program)?|founders|groups?|cluster-id|node-id|peer-.*|announce.*)$/],
+  ["Cluster:", /^(etcd(-dir|-program)?|founders|groups?|cluster-.*|node-id|peer-.*|announce.*)$/],
   ["Failover:", /^(keep-leader|failure-timeout|copies|confirm-reads)$/],
   ["Connections to etcd:", /^(etcd-|directory-etcd)/],
   ["Sentinel clients:", /^sentinel-/],

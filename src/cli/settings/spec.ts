@@ -65,7 +65,7 @@ export interface TextSetting extends Common {
 export interface ChoiceSetting extends Common {
   readonly kind: "choice";
   readonly choices: readonly string[];
-  readonly default: string;
+  readonly default: string | undefined;
 }
 
 /** Can be repeated. In the environment, commas separate the values. */

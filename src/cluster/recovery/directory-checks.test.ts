@@ -22,6 +22,7 @@ const empty: Listing = {
   hasOtherHome: false,
   hasMoved: false,
   isBlank: false,
+  isBesideStandalone: false,
   rival: null,
 };
 const request = { id: "", nodes: 1, from: "" };

@@ -25,7 +25,8 @@ export async function foundingObstacle(directory: GroupDirectory): Promise<strin
   const [running] = listed.foreignMembers;
   if (running !== undefined)
     return `the directory shows node ${running.nodeId} of this group in another etcd: check --etcd`;
-  if (listed.document === null && !listed.isRemoved) return null;
+  if (listed.document === null && !listed.isRemoved)
+    return listed.isBesideStandalone ? new StrongroomError("SLOTS_STANDALONE").explain() : null;
   return (
     `the directory already has a group with this number (${listed.documentKey}): check --etcd, ` +
     "or give a new group a new --group"

@@ -58,7 +58,11 @@ export class OwnSide implements GroupSide {
     } finally {
       // This tells the other nodes immediately where to send clients.
       const incarnation = cluster?.self.incarnation ?? "";
-      node.cluster?.groups?.publish(engine.slots.text, incarnation);
+      node.cluster?.groups?.publish(
+        engine.slots.text,
+        incarnation,
+        !engine.identity.isClusterEnabled,
+      );
     }
   }
 

@@ -264,6 +264,7 @@ export async function beginMigration(
 ): Promise<OutgoingMigration> {
   const state = await own.state();
   const { outgoing, owned } = state;
+  if (state.isStandalone) throw new StrongroomError("SLOTS_STANDALONE");
   if (outgoing !== null && outgoing.state !== "ended")
     throw new StrongroomError("SLOTS_MOVE_RUNNING", `to group ${outgoing.target}`);
   const missing = difference(slots, owned);

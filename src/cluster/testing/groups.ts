@@ -16,6 +16,8 @@ export class TestGroups {
   readonly clusters: TestCluster[] = [];
   /** By group. Their names are `g0`, `g1` and so on. */
   readonly nodes: TestNode[] = [];
+  /** Those of group 0. Null founds it as the only group. */
+  firstSlots: string | null = allSlots;
 
   async open(options: Partial<NodeOptions> = {}, deps: NodeDeps = {}): Promise<this> {
     await this.add(options, deps);
@@ -41,7 +43,7 @@ export class TestGroups {
       }));
     return {
       own,
-      firstSlots: own === 0 ? allSlots : "none",
+      firstSlots: own === 0 ? this.firstSlots : "none",
       foundingProblem: null,
       get all() {
         return summaries();

@@ -70,6 +70,9 @@ export async function renew(replica: Replica, cut: Cut): Promise<void> {
   const { timeline, index, timeMs } = cut;
   await writeTimelineRow(replica, "new", [], { kind: "restore", timeline, index, timeMs });
   await dropUndoneMoves(replica, cut);
+  // Without the row, the identity would depend on how this directory becomes a cluster.
+  const { identity } = replica.engine;
+  if (!identity.isRecorded) await identity.record(cut.wasCluster);
   await renewKeys(replica, cut);
   await purgeRetiredKeys(replica);
   await purgeRemovedWrappedKeys(replica);

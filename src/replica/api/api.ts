@@ -40,6 +40,8 @@ export interface NodeOptions extends BucketOptions {
    * Number of empty nodes that together create a new cluster database. By default, none is created.
    */
   readonly founders?: number | undefined;
+  /** The identity of a cluster that is founded, or converted from a single node. */
+  readonly clusterEnabled?: boolean | undefined;
   /** Milliseconds that a recovery waits after it has closed the log. Default 33 s. */
   readonly recoveryWaitMs?: number | undefined;
   /** Index of a log entry to skip at startup. Its writes are lost. */
@@ -163,6 +165,8 @@ export interface NodeStatus {
   readonly active: Readonly<Record<KeyStatus["purpose"], number>>;
   readonly keys: readonly KeyStatus[];
   readonly primitives: "native" | "node";
+  /** How a cluster presents itself to clients. Absent on a single node, and before joining. */
+  readonly clientMode?: "standalone" | "cluster";
   /** See `Primitives.fipsMode`. */
   readonly fipsMode?: boolean;
   /** Present if the node replies to writes before they are durable. */

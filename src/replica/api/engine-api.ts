@@ -325,6 +325,14 @@ export interface SlotOwnership {
   change(changes: readonly RowChange[]): Promise<boolean>;
 }
 
+/** How the nodes of a group present themselves to clients. A single node ignores it. */
+export interface Identity {
+  /** True for a Redis Cluster, and false for one standalone server. */
+  readonly isClusterEnabled: boolean;
+  /** @throws CommandError if the group cannot be standalone, or does not accept writes. */
+  set(isClusterEnabled: boolean): Promise<void>;
+}
+
 /** Sources of latency, identified by Redis's event names. */
 export type LatencyEvent =
   /** Time from the append of a batch until it is durable. */
@@ -567,6 +575,7 @@ export interface CommandEngine {
   /** All front ends and all engines of a node share this object. */
   readonly users: UserDirectory;
   readonly slots: SlotOwnership;
+  readonly identity: Identity;
 }
 
 /** Status, settings and maintenance of a replica. */

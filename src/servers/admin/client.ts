@@ -167,6 +167,7 @@ function statusOf(message: Response<proto.GetStatusResponse>): AdminStatus {
     featureLevelMax: node.featureLevelMax,
     primitives: node.primitives as NodeStatus["primitives"],
     ...(node.fipsMode && { fipsMode: true }),
+    ...(node.clientMode === "" ? {} : { clientMode: node.clientMode as "standalone" | "cluster" }),
     ...(node.auditKey === "" ? {} : { auditKey: node.auditKey }),
     ...(failingJobs.length === 0 ? {} : { failingJobs }),
     ...(node.appendfsync === "everysec" ? { appendfsync: "everysec" as const } : {}),

@@ -60,6 +60,8 @@ export interface DirectoryCondition {
   readonly hasMoved: boolean;
   /** True if the directory has seen neither a leader of this group nor a node of any other. */
   readonly isBlank: boolean;
+  /** True if this is a further group of a cluster that has `cluster-enabled no`. */
+  readonly isBesideStandalone: boolean;
 }
 
 /** The slots that a group has published in the directory. */

@@ -52,8 +52,9 @@ export interface ClusterGroups {
    * leader.
    * @param incarnation - This node's incarnation. If another node has become the leader, nothing
    *   changes.
+   * @param isStandalone - True if no other group may be founded.
    */
-  publish(slots: string, incarnation: string): void;
+  publish(slots: string, incarnation: string, isStandalone?: boolean): void;
   /**
    * Rereads everything immediately. Resolves when `all` reflects a read that started after the
    * call.

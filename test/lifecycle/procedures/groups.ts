@@ -32,6 +32,13 @@ export async function addGroup(operator: Operator): Promise<void> {
   const group = last + 1;
   const founders = cluster.addMissing(group);
   for (const node of founders) cluster.launch(node);
+  if (cluster.clientMode === "standalone") {
+    await cluster.site.eventually("the founders wait for cluster mode", async () =>
+      assert.match(cluster.site.logOf(founders[0].name), /SLOTS_STANDALONE/),
+    );
+    await cluster.send(await operator.pick(0), "CONFIG", "SET", "cluster-enabled", "yes");
+    cluster.clientMode = "cluster";
+  }
   await operator.mayCrash(founders[0]);
   await cluster.start(founders);
   await requireAlarm(cluster, await operator.pick(), /sync-users/);

@@ -39,6 +39,14 @@ apiVersion: v1
 kind: ServiceAccount
 metadata: {{ set $metadata "name" (include "strongroom.serviceAccount" .) | toJson }}
 {{- end }}
+{{- if gt $count 1 }}
+---
+# A new installation starts in cluster mode. As a plain variable, this would restart existing pods.
+apiVersion: v1
+kind: ConfigMap
+metadata: {{ include "strongroom.metadata" (list . "node" "-mode") }}
+data: { cluster-enabled: "yes" }
+{{- end }}
 {{- $directory := include "strongroom.etcdOf" (list . "directory") | fromJson }}
 {{- range $group := include "strongroom.groups" . | trim | splitList " " }}
 {{- with $ }}
@@ -118,6 +126,8 @@ spec:
             - { name: STRONGROOM_ANNOUNCE, value: "$(POD).{{ $name }}-nodes.{{ .Release.Namespace }}.svc:6380" }
             # A database is created only if all nodes are empty, so never after a loss of etcd alone.
             - { name: STRONGROOM_FOUNDERS, value: {{ .Values.cluster.nodes | quote }} }
+            - name: STRONGROOM_CLUSTER_ENABLED
+              valueFrom: { configMapKeyRef: { name: {{ $name }}-mode, key: cluster-enabled, optional: true } }
             {{- if $suffix }}
             # STRONGROOM_GROUPS must never change, so it is not set: group 0 starts with all slots.
             - { name: STRONGROOM_GROUP, value: {{ quote $group }} }

@@ -47,6 +47,7 @@ function statusMessage(status: NodeStatus): MessageInitShape<typeof NodeStatusSc
     writesRefused: status.writesRefused ?? "",
     fipsMode: status.fipsMode === true,
     appendfsync: status.appendfsync ?? "",
+    clientMode: status.clientMode ?? "",
     auditKey: status.auditKey ?? "",
     failingJobs: status.failingJobs ?? [],
     logFirst: log.first,

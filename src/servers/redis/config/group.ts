@@ -7,7 +7,11 @@ import { countFollowers } from "../cluster-api.ts";
 import type { ServerContext, SettingChange } from "../context.ts";
 import { canonical } from "./parameters.ts";
 
+/** It is stored with the slots instead of the users, because migrations depend on it. */
+export const identityName = "cluster-enabled";
+
 const groupNames = new Set([
+  identityName,
   "acl-pubsub-default",
   "busy-reply-threshold",
   "lfu-decay-time",
@@ -46,6 +50,8 @@ export function setForGroup(server: ServerContext, all: readonly SettingChange[]
   const values = new Map(all.map(({ name, value }) => [canonical(name), value]));
   const password = values.get("requirepass");
   values.delete("requirepass");
+  const identity = values.get(identityName)?.toLowerCase();
+  if (identity !== undefined) return server.engine.identity.set(identity === "yes");
   return server.users.configure(values, password);
 }
 

@@ -7,6 +7,7 @@
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import { fileText } from "../acl-file.ts";
 import type { ServerContext } from "../context.ts";
+import { identityName } from "./group.ts";
 import { type ConfigFile, digestName, storedPasswords, tlsNames } from "./options.ts";
 import { effective, hidden, inert, inertOfReplicas, shared } from "./parameters.ts";
 import { noteSaved } from "./saved-users.ts";
@@ -46,7 +47,7 @@ export class ConfigRewriter {
     const { settings, engine, users } = this.server;
     const names = Object.keys({ ...effective, ...shared, ...inert, ...inertOfReplicas });
     const values = new Map<string, string>();
-    for (const name of [...names, ...engine.settings.names])
+    for (const name of [...names, identityName, ...engine.settings.names])
       if (!hidden.has(name)) values.set(name, settings.get(name) ?? "");
     // Paths are text, and all other values are bytes.
     for (const name of tlsNames)

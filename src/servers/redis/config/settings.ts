@@ -6,10 +6,11 @@
  */
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import type { ConfigParameters, ServerContext, SettingChange } from "../context.ts";
+import { isClusterEnabled } from "../identity.ts";
 import { type Act, acting } from "./acting.ts";
 import { immutable, only } from "./fixed.ts";
-import { isOfGroup } from "./group.ts";
-import { anything, bytes, choice, type Kind, port } from "./kinds.ts";
+import { identityName, isOfGroup } from "./group.ts";
+import { anything, bytes, choice, type Kind, port, yesNo } from "./kinds.ts";
 import { type ServerOptions, type TlsPaths, tlsNames } from "./options.ts";
 import {
   aliases,
@@ -73,6 +74,7 @@ class Parameters implements ConfigParameters {
     // Another node, or an earlier run of this node, may have set it.
     if (name === "requirepass")
       return this.server.users.default.nopass ? "" : shownValue(name, "set");
+    if (name === identityName) return isClusterEnabled(this.server) ? "yes" : "no";
     if (sharedKind(name) !== undefined)
       return this.server.engine.sharedSettings.get(canonical(name));
     return this.own.get(canonical(name))?.value ?? null;
@@ -146,9 +148,8 @@ function shownValue(name: string, value: string): string {
 type Started = [name: string, value: string | number, kind: Kind, fixed: string];
 
 /** Parameters that are fixed at startup. */
-function started(options: ServerOptions, isClustered: boolean): Started[] {
+function started(options: ServerOptions): Started[] {
   return [
-    ["cluster-enabled", isClustered ? "yes" : "no", anything, refused],
     ["enable-debug-command", options["enable-debug-command"] ?? "local", anything, refused],
     ["aclfile", options.aclFile?.path ?? "", anything, refused],
     ["unixsocket", options.unixsocket ?? "", anything, refused],
@@ -180,7 +181,8 @@ export function makeSettings(server: ServerContext, options: ServerOptions): Con
     const kind = effective[name];
     own.set(name, { value: shownValue(name, value), kind, ...(act === undefined ? {} : { act }) });
   }
-  for (const [name, value, kind, fixed] of started(options, server.cluster !== null))
+  own.set(identityName, { value: "", kind: yesNo, ...(server.cluster ? {} : { fixed: refused }) });
+  for (const [name, value, kind, fixed] of started(options))
     own.set(name, { value: String(value), kind, fixed });
   return new Parameters(server, own, options);
 }

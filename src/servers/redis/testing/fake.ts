@@ -56,6 +56,12 @@ export class FakeEngine implements Engine {
   };
   readonly users = new UserDirectory(new FakeUsers(), new FakeHost());
   readonly slots = new FakeSlots();
+  readonly identity = {
+    isClusterEnabled: true,
+    async set(isClusterEnabled: boolean) {
+      this.isClusterEnabled = isClusterEnabled;
+    },
+  };
   readonly sharedSettings: Engine["sharedSettings"] = {
     names: limitNames,
     get: (name) => String(this.keyspace.limits.values[name as LimitName]),

@@ -11,6 +11,7 @@
  *   given-up   "index slots" of the last recovery in which the group gave up slots
  *   removed    exists if the group accepts no more slots, because it is leaving the cluster
  *   queues     exists while the group has queues, which prevent it from leaving the cluster
+ *   cluster-enabled   "no" if clients see a standalone server, whose slots cannot migrate
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
@@ -53,6 +54,7 @@ export const leftoverRow = "leftover";
 export const givenUpRow = "given-up";
 export const removedRow = "removed";
 export const queuesRow = "queues";
+export const identityRow = "cluster-enabled";
 /** The row for the last migration from a group. */
 const incomingRow = (source: number): string => `in:${source}`;
 const noSlots = "none";
@@ -73,6 +75,10 @@ export class SlotState {
 
   get owned(): SlotTable {
     return parseSlots(this.rows.get("owned") ?? allSlots);
+  }
+
+  get isStandalone(): boolean {
+    return this.rows.get(identityRow) === "no" && !this.rows.has("owned");
   }
 
   get leftover(): SlotTable {
@@ -121,6 +127,15 @@ export class SlotState {
 
   private change(name: string, to: string): RowChange {
     return { name, from: this.rows.get(name) ?? "", to };
+  }
+
+  /** Changes nothing, but makes a step fail if the row has changed. */
+  keep(name: string): RowChange {
+    return this.change(name, this.rows.get(name) ?? "");
+  }
+
+  setIdentity(isClusterEnabled: boolean): RowChange[] {
+    return [this.change(identityRow, isClusterEnabled ? "yes" : "no"), this.keep("out")];
   }
 
   setOwned(slots: SlotTable): RowChange {

@@ -16,6 +16,7 @@ import { difference, haveCommon, parseSlots, union } from "../../../base/slots.t
 import type { RowChange } from "../stored-rows.ts";
 import {
   type IncomingMigration,
+  identityRow,
   type OutgoingMigration,
   removedRow,
   type SlotState,
@@ -25,7 +26,10 @@ import {
 /** The first step on the source. The previous migration must have finished. */
 export function beginMigration(state: SlotState, target: number, slots: SlotTable): RowChange[] {
   const number = (state.outgoing?.number ?? 0) + 1;
-  return [state.setOutgoing({ number, state: "copying", target, slots, problem: "" })];
+  return [
+    state.setOutgoing({ number, state: "copying", target, slots, problem: "" }),
+    state.keep(identityRow),
+  ];
 }
 
 /** Runs on the source. Changes nothing, but fails unless this is still the current migration. */

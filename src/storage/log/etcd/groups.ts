@@ -252,8 +252,8 @@ export class EtcdGroups implements ClusterGroups {
     this.listeners.push(run);
   }
 
-  publish(slots: string, incarnation: string): void {
-    this.directory.publish(slots, incarnation);
+  publish(slots: string, incarnation: string, isStandalone = false): void {
+    this.directory.publish(slots, incarnation, isStandalone);
   }
 
   async keyring(group: number): Promise<Buffer | null> {

@@ -8,7 +8,7 @@ import { syntaxError } from "../../../../state/commands/errors.ts";
 import { paidMatch } from "../../../../state/commands/glob.ts";
 import { price } from "../../../../state/keyspace/budget.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
-import { awaitFollowers, isOfGroup, setForGroup } from "../../config/group.ts";
+import { awaitFollowers, identityName, isOfGroup, setForGroup } from "../../config/group.ts";
 import { canonical, sharedKind } from "../../config/parameters.ts";
 import { atStart } from "../../config/settings.ts";
 import type { Call, SettingChange } from "../../context.ts";
@@ -105,6 +105,9 @@ function setAll(call: Call, all: readonly SettingChange[]): Promise<void> | null
   const own = all.find((change) => !shared.includes(change) && !ofGroup.includes(change));
   if (own !== undefined && call.client.relayed)
     throw failed(own.name, "it applies to only one node, so set it in a separate command");
+  // It has its own write, which may be refused after the other parameters have been stored.
+  if (all.length > 1 && ofGroup.some(({ name }) => name === identityName))
+    throw failed(identityName, "set it in a separate command");
   // The password is changed only once it has been stored, because the old one could not be
   // restored.
   const changes = all.filter(({ name }) => name !== "requirepass" && !isShared(name));

@@ -1,7 +1,7 @@
 /**
- * CLUSTER … and ASKING. A node without a cluster refuses both, like a standalone Redis server. A
- * cluster assigns its slots and finds its nodes automatically, so the commands for doing that
- * manually are refused.
+ * CLUSTER … and ASKING. With `cluster-enabled no`, a node refuses both like a standalone Redis
+ * server, except for CLUSTER FAILOVER. A cluster assigns its slots and finds its nodes
+ * automatically, so the commands for doing that manually are always refused.
  * @module
  */
 import { CommandError } from "../../../../state/keyspace/errors.ts";
@@ -11,12 +11,11 @@ import { clusterFailover } from "./cluster/failover.ts";
 import { clusterInfo } from "./cluster/info.ts";
 import { countkeysinslot, getkeysinslot, keyslot } from "./cluster/keysinslot.ts";
 import { nodes, replicas } from "./cluster/nodes.ts";
-import { clusterOf, nodeIdOf } from "./cluster/nodes-of.ts";
+import { clusterOf, nodeIdOf, requireClusterEnabled } from "./cluster/nodes-of.ts";
 import { shards } from "./cluster/shards.ts";
 import { slots } from "./cluster/slots.ts";
 
-function refuse(call: Call): void {
-  clusterOf(call);
+function refuse(): void {
   throw new CommandError("ERR the cluster manages its nodes and slots by itself");
 }
 
@@ -127,15 +126,15 @@ const whole = container({
   subcommands,
 });
 
-/** Even HELP is refused on a node without a cluster. */
+/** Even HELP is refused in standalone mode. */
 export const cluster: ServerCommand = {
   ...whole,
   subcommands:
     whole.subcommands?.map((sub) => {
-      if (sub.name !== "help") return sub;
-      const run = (call: Call): void => {
-        clusterOf(call);
-        void sub.run?.(call);
+      if (sub.name === "failover") return sub;
+      const run = (call: Call) => {
+        requireClusterEnabled(call);
+        return sub.run?.(call);
       };
       return { ...sub, run };
     }) ?? [],
@@ -149,7 +148,7 @@ export const asking = command({
   since: "3.0.0",
   summary: "Lets the next command use a slot that is migrating to this group",
   run: (call) => {
-    clusterOf(call);
+    requireClusterEnabled(call);
     call.reply.ok();
   },
 });

@@ -8,6 +8,7 @@ import { redisVersion } from "../../../../resp/version.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
 import { needsPassword } from "../../connection/session.ts";
 import type { Call } from "../../context.ts";
+import { modeOf, reportsMaster } from "../../identity.ts";
 import { writeModules } from "../../modules.ts";
 import { command, entryFlags } from "../define.ts";
 import { authenticate } from "./auth.ts";
@@ -60,9 +61,9 @@ function about({ reply, client, server }: Call): void {
   reply.bulkText("mode");
   if (isSentinel) reply.bulkText("sentinel");
   else {
-    reply.bulkText(server.cluster === null ? "standalone" : "cluster");
+    reply.bulkText(modeOf(server));
     reply.bulkText("role");
-    reply.bulkText(server.cluster?.view.isMaster === false ? "replica" : "master");
+    reply.bulkText(reportsMaster(server) ? "master" : "replica");
   }
   reply.bulkText("modules");
   if (isSentinel) reply.array(0);

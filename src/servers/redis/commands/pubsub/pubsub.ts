@@ -42,7 +42,7 @@ function isGlideCluster({ server, client }: Call): boolean {
 function answersForGroup(call: Call): boolean {
   const { server } = call;
   const { session } = call.client;
-  if (server.cluster === null) return true;
+  if (server.cluster === null || !server.engine.identity.isClusterEnabled) return true;
   const { leader, self, members, isMaster } = server.cluster.view;
   // Only cluster clients can use several groups.
   if (server.engine.slots.table?.includes(0)) return isMaster;

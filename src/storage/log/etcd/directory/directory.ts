@@ -60,6 +60,13 @@ interface Neighbours {
   published(): void;
 }
 
+/** What the leader with this incarnation wants to publish. */
+interface Claim {
+  readonly slots: string;
+  readonly incarnation: string;
+  readonly isStandalone: boolean;
+}
+
 type Transact = (channel: EtcdChannel, transaction: EtcdTransaction) => Promise<TransactionResult>;
 type Snapshot = Awaited<ReturnType<EtcdDirectory["read"]>>;
 
@@ -105,7 +112,7 @@ export class EtcdDirectory implements GroupDirectory {
   private readonly rounds: Rounds;
   private readonly turns = new TurnQueue();
   private readonly timeout = new GrowingTimeout(timeoutMs);
-  private claim: { readonly slots: string; readonly incarnation: string } | null = null;
+  private claim: Claim | null = null;
   private failure: { readonly error: StrongroomError; readonly sinceMs: number } | null = null;
   private rival: string | null = null;
   /** The revision up to which the next compaction discards old values, and when it is due. */
@@ -140,9 +147,11 @@ export class EtcdDirectory implements GroupDirectory {
   }
 
   /** See `ClusterGroups.publish`. */
-  publish(slots: string, incarnation: string): void {
-    if (this.claim?.slots === slots && this.claim.incarnation === incarnation) return;
-    this.claim = { slots, incarnation };
+  publish(slots: string, incarnation: string, isStandalone = false): void {
+    const { claim } = this;
+    const isSame = claim?.slots === slots && claim.incarnation === incarnation;
+    if (isSame && claim.isStandalone === isStandalone) return;
+    this.claim = { slots, incarnation, isStandalone };
     void this.copy();
   }
 
@@ -185,6 +194,7 @@ export class EtcdDirectory implements GroupDirectory {
         ...documentLeaderAndRecords(copied),
         ...[keys.count, keys.slotsOf(options.group), keys.homeOf(options.group)].map(get),
         { kind: "get", ...keys.removed, keysOnly: true, limit: 1000 },
+        get(keys.clusterEnabled),
       ],
     });
     const end = options.clock.monotonicMs();
@@ -211,6 +221,7 @@ export class EtcdDirectory implements GroupDirectory {
       slots,
       home,
       isRemoved,
+      clusterEnabled: ranges[7].found.at(0),
       homeDocument,
       incarnation,
       leftover,
@@ -229,8 +240,8 @@ export class EtcdDirectory implements GroupDirectory {
       if (this.rounds.isStopped) return;
       this.rival = permit === null ? null : this.records.rival(trust.livenessKeys);
       if (permit !== null) {
-        const slots = leads && permit.leader ? claim.slots : null;
-        await Promise.all([this.copyGroup(seen, permit, slots), this.copyRecords(seen, trust)]);
+        const own = leads && permit.leader ? claim : null;
+        await Promise.all([this.copyGroup(seen, permit, own), this.copyRecords(seen, trust)]);
       }
       if (leads) this.maintain(seen.revision, false);
       // Without a leader in this group, etcd may be awaiting the recovery of all of them.
@@ -263,11 +274,11 @@ export class EtcdDirectory implements GroupDirectory {
     this.failure = { error, sinceMs: isSame ? failure.sinceMs : options.clock.monotonicMs() };
   }
 
-  /** Writes everything but the liveness records. @param slots - Null unless this node leads. */
-  private async copyGroup(seen: Snapshot, permit: CopyPermit, slots: string | null): Promise<void> {
+  /** Writes everything but the liveness records. @param claim - Null unless this node leads. */
+  private async copyGroup(seen: Snapshot, permit: CopyPermit, claim: Claim | null): Promise<void> {
     const { keys, copied, options, trust } = this;
     assert(trust !== null, "a group is copied before its keys are known");
-    assert(slots === null || permit.leader, "slots are published without a permit");
+    assert(claim === null || permit.leader, "slots are published without a permit");
     const compare = [
       writtenAt(copied.keyring, seen.document?.modRevision ?? 0),
       writtenAt(copied.leader, seen.leader?.modRevision ?? 0),
@@ -282,8 +293,12 @@ export class EtcdDirectory implements GroupDirectory {
     const document = permit.document ? seen.homeDocument : null;
     if (document !== null) set(copied.keyring, seen.document, document);
     if (permit.leader) set(copied.leader, seen.leader, seen.incarnation);
-    if (slots !== null) {
-      set(keys.slotsOf(options.group), seen.slots, slots);
+    if (claim !== null) {
+      set(keys.slotsOf(options.group), seen.slots, claim.slots);
+      const mode = claim.isStandalone ? "no" : "yes";
+      // Every group with slots corrects the value, because group 0 may have been removed.
+      const isShown = seen.clusterEnabled !== undefined && claim.slots !== "none";
+      if (claim.isStandalone || isShown) set(keys.clusterEnabled, seen.clusterEnabled, mode);
       set(keys.homeOf(options.group), seen.home, this.homeMarks.join(" "));
       if (seen.count === undefined)
         set(keys.count, undefined, String(trust.foundingCount || options.count));
@@ -297,11 +312,11 @@ export class EtcdDirectory implements GroupDirectory {
     assert(success.every(isConditional), "a write could replace a newer copy");
     if (!(await this.attempt(this.channel, { compare, success })).succeeded) {
       // Clients are waiting for the slots of a migration, so the next call of `publish` retries.
-      if (slots !== null) this.claim = null;
+      if (claim !== null) this.claim = null;
       return;
     }
     this.document = document ?? this.document;
-    if (slots !== null) this.neighbours.published();
+    if (claim !== null) this.neighbours.published();
   }
 
   /** A separate transaction, because the nodes compete for these keys, and a slow one loses. */
@@ -358,6 +373,7 @@ export class EtcdDirectory implements GroupDirectory {
       hasOtherHome: !marks.some((mark) => this.homeMarks.includes(mark)),
       hasMoved: closedFor === "move",
       isBlank: seen.home === undefined && !(await this.hasOtherGroups()),
+      isBesideStandalone: this.options.group > 0 && String(seen.clusterEnabled?.value) === "no",
     };
   }
 

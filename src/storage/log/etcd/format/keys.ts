@@ -18,6 +18,8 @@ export const waitsMark = "waits";
 export class ClusterKeys {
   /** Number of groups that the cluster started with. */
   readonly count: Buffer;
+  /** A copy of group 0's `cluster-enabled`, for the founders of other groups. */
+  readonly clusterEnabled: Buffer;
   readonly slots: Required<EtcdKeyRange>;
   readonly removed: Required<EtcdKeyRange>;
   /** The keys of all groups whose home is this etcd. Their names start with a digit. */
@@ -28,6 +30,7 @@ export class ClusterKeys {
   constructor(root: string) {
     this.root = root;
     this.count = Buffer.from(`${root}/groups`);
+    this.clusterEnabled = Buffer.from(`${root}/cluster-enabled`);
     this.slots = below(`${root}/slots/`);
     this.removed = below(`${root}/removed/`);
     this.homes = { key: Buffer.from(`${root}/0`), end: Buffer.from(`${root}/:`) };

@@ -12,12 +12,10 @@ import { slotOf } from "../../../../../state/commands/slot.ts";
 import type { Keyspace, ScanPage } from "../../../../../state/keyspace/api.ts";
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
 import type { Call } from "../../../context.ts";
-import { clusterOf } from "./nodes-of.ts";
 
 const pageKeys = 1024;
 
 export function keyslot(call: Call): void {
-  clusterOf(call);
   call.reply.integer(slotOf(call.args.bytes(0)));
 }
 
@@ -63,13 +61,11 @@ function slotIn({ args }: Call, error: string): number {
 }
 
 export function countkeysinslot(call: Call): void | Promise<void> {
-  clusterOf(call);
   const slot = slotIn(call, "ERR Invalid slot");
   return withKeysIn(call, slot, Infinity, (keys) => call.reply.integer(keys.length));
 }
 
 export function getkeysinslot(call: Call): void | Promise<void> {
-  clusterOf(call);
   const { args, reply } = call;
   const error = "ERR Invalid slot or number of keys";
   const slot = slotIn(call, error);

@@ -10,6 +10,7 @@ import type { GroupSummary } from "../../../../../storage/log/cluster-groups.ts"
 import type { Member } from "../../../../../storage/log/cluster-log.ts";
 import { addressOf, type ClusterAccess, usesTls } from "../../../cluster-api.ts";
 import type { Call, ServerContext } from "../../../context.ts";
+import { isClusterEnabled } from "../../../identity.ts";
 
 export interface ClusterNode {
   /** 40 hexadecimal digits. */
@@ -34,10 +35,16 @@ export function nodeIdOf({ host }: ServerContext, { nodeId }: Pick<Member, "node
   return host.sha256(Buffer.from(nodeId)).toString("hex", 0, 20);
 }
 
+const disabled = "ERR This instance has cluster support disabled";
+
+/** @throws CommandError on a node that presents itself as a standalone server. */
+export function requireClusterEnabled({ server }: Pick<Call, "server">): void {
+  if (!isClusterEnabled(server)) throw new CommandError(disabled);
+}
+
 /** @throws CommandError on a node that is not a member of a cluster. */
 export function clusterOf({ server }: Pick<Call, "server">): ClusterAccess {
-  if (server.cluster === null)
-    throw new CommandError("ERR This instance has cluster support disabled");
+  if (server.cluster === null) throw new CommandError(disabled);
   return server.cluster;
 }
 

@@ -1,11 +1,12 @@
 /**
- * INFO replication: the role of this node. Tools and load balancers use it to find a cluster's
+ * INFO replication. `role` is the role that clients see, and `strongroom_role` identifies a group's
  * leader. Offsets are log indexes, except in the fields about Redis replicas and their backlog.
  * @module
  */
 import type { RedisReplicasStatus } from "../../../../../replica/api/redis-replicas-api.ts";
 import { countFollowers } from "../../../cluster-api.ts";
 import type { ServerContext } from "../../../context.ts";
+import { reportsMaster } from "../../../identity.ts";
 import { type ClusterNode, isMaster, linkOf, nodesOf } from "../../cluster/cluster/nodes-of.ts";
 import type { Field } from "./memory.ts";
 
@@ -28,7 +29,7 @@ function followerFields(server: ServerContext): Field[] {
   ];
 }
 
-function leaderFields(nodes: readonly ClusterNode[]): Field[] {
+function masterFields(nodes: readonly ClusterNode[]): Field[] {
   const online = nodes.filter((node) => !node.isMaster && node.alive);
   return [
     ["role", "master"],
@@ -56,13 +57,15 @@ function redisReplicaFields(status: RedisReplicasStatus | undefined): Field[] {
 
 export function replicationSection(server: ServerContext): Field[] {
   const { runId, engine, replicas, cluster, host } = server;
-  const nodes = nodesOf(server, cluster);
+  const leads = isMaster(server);
+  const nodes = leads ? nodesOf(server, cluster) : [];
   const { appliedIndex, clusterId, redisReplicas } = engine.status();
   const backlog = redisReplicas?.backlog ?? null;
   const shared = host.sha256(Buffer.from(clusterId)).toString("hex", 0, 20);
   const checksReplicas = replicas.countMin > 0 && replicas.lagMax > 0;
   return [
-    ...(isMaster(server) ? leaderFields(nodes) : followerFields(server)),
+    ...(reportsMaster(server) ? masterFields(nodes) : followerFields(server)),
+    ["strongroom_role", leads ? "leader" : "follower"],
     ...(checksReplicas ? [["min_slaves_good_slaves", countFollowers(cluster)] as const] : []),
     ...redisReplicaFields(redisReplicas),
     ["master_failover_state", "no-failover"],

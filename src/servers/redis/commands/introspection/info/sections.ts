@@ -7,6 +7,7 @@
 import { redisVersion } from "../../../../../resp/version.ts";
 import { typeOf } from "../../../client-info.ts";
 import type { ServerContext, TableEntry } from "../../../context.ts";
+import { isClusterEnabled, modeOf } from "../../../identity.ts";
 import { moduleFields } from "../../../modules.ts";
 import { backupFields } from "./backup.ts";
 import { erasureFields } from "./erasure.ts";
@@ -16,7 +17,7 @@ import { replicationSection } from "./replication.ts";
 type Section = (server: ServerContext) => Field[];
 
 function serverSection(server: ServerContext): Field[] {
-  const { host, runId, startMs, settings, nowMs, engine, cluster } = server;
+  const { host, runId, startMs, settings, nowMs, engine } = server;
   const process = host.processStats();
   const uptime = Math.floor((nowMs - startMs) / 1000);
   return [
@@ -24,7 +25,7 @@ function serverSection(server: ServerContext): Field[] {
     ["redis_git_sha1", "00000000"],
     ["redis_git_dirty", 0],
     ["redis_build_id", "strongroom"],
-    ["redis_mode", cluster === null ? "standalone" : "cluster"],
+    ["redis_mode", modeOf(server)],
     ["os", process.system],
     ["arch_bits", 64],
     ["monotonic_clock", "POSIX clock_gettime"],
@@ -273,6 +274,6 @@ export const sections: readonly { name: string; extra?: true; fields: Section }[
   { name: "Commandstats", extra: true, fields: commandStatsSection },
   { name: "Errorstats", fields: errorStatsSection },
   { name: "Latencystats", extra: true, fields: latencyStatsSection },
-  { name: "Cluster", fields: ({ cluster }) => [["cluster_enabled", cluster === null ? 0 : 1]] },
+  { name: "Cluster", fields: (server) => [["cluster_enabled", Number(isClusterEnabled(server))]] },
   { name: "Keyspace", fields: keyspaceSection },
 ];
