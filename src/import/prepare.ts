@@ -15,7 +15,7 @@ import { checkStop, type ImportRequest, mebibytes } from "./report.ts";
 import type { Shard } from "./shards.ts";
 import type { Survey } from "./survey.ts";
 import { keyCounts, type Route, type Target, takenOver } from "./target.ts";
-import { listMissingCommands } from "./usage.ts";
+import { listMissingCommands, warnOfOtherMode } from "./usage.ts";
 
 /** An import that is loading keys updates its record about once per second. */
 const quietMs = 2500;
@@ -199,6 +199,7 @@ export async function checkImport(plan: Plan): Promise<void> {
   const states = await target.each(stateOf);
   const continues = records.some(Boolean) && plan.continues(records);
   const missing = await listMissingCommands(plan.masters ?? [], target, request.report);
+  if (plan.masters !== undefined) await warnOfOtherMode(plan.masters[0], target, request.report);
   const shortages = present(
     [sizeError, memoryError, diskError].map((of) => of(plan, states, survey)),
   );

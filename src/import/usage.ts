@@ -1,12 +1,12 @@
 /**
- * Finds the commands that a source's clients use and the target lacks. All keys may move, and the
+ * Finds what a source's clients rely on and the target lacks. All keys may move, and the
  * application still fail afterwards, for example on a module's commands over ordinary hashes.
  * @module
  */
 import { ReplyError } from "../resp/values.ts";
 import { RedisClient } from "./client.ts";
 import type { Report } from "./report.ts";
-import { type Shard, withClient } from "./shards.ts";
+import { helloField, type Shard, withClient } from "./shards.ts";
 import type { Target } from "./target.ts";
 
 /** Commands that replicas, Sentinels and cluster tools send, rather than applications. */
@@ -26,7 +26,47 @@ async function callCountsOf({ endpoint }: Shard): Promise<Map<string, number>> {
   return callCountsIn(reply instanceof ReplyError ? "" : String(reply));
 }
 
-/** Lists the missing commands. @returns their number. @throws IMPORT_*_FAILED */
+/** Redis 6 counts all subcommands of OBJECT together. */
+const accessTimeCommands = {
+  "object|idletime": "use OBJECT IDLETIME",
+  "object|freq": "use OBJECT FREQ",
+  object: "use OBJECT, perhaps with IDLETIME",
+};
+
+function warnOfAccessTimes(calls: ReadonlyMap<string, number>, report: Report): void {
+  for (const [name, usage] of Object.entries(accessTimeCommands))
+    if ((calls.get(name) ?? 0) > 0)
+      report.list(
+        `warning: the source's clients ${usage} (${calls.get(name)} calls). In Strongroom, a key ` +
+          "looks new after the import, a restart or a reload from disk, so a job that deletes " +
+          "unused keys would keep them. Give such keys an expiry instead",
+      );
+}
+
+/** Warns if clients would detect another mode than on the source. @throws IMPORT_TARGET_FAILED */
+export async function warnOfOtherMode(master: Shard, target: Target, report: Report) {
+  const [group] = target.groups;
+  const mode = await withClient(target.connect(group), (client) => helloField(client, "mode"));
+  if (master.slots !== null && mode === "standalone")
+    report.list(
+      "warning: the source is a Redis Cluster, but the target is in standalone mode, which " +
+        "cluster clients refuse. Send `CONFIG SET cluster-enabled yes` to the target, after " +
+        "`cluster init` if it is a single node, or switch to standalone clients",
+    );
+  if (master.slots === null && mode === "cluster")
+    report.list(
+      "warning: the source is a standalone server, but the target is in cluster mode, in which " +
+        "some clients refuse commands with several keys, or use other key names. " +
+        (group.slots === null
+          ? "Send `CONFIG SET cluster-enabled no` to the target"
+          : "Test the application with cluster clients, or use a cluster with one group"),
+    );
+}
+
+/**
+ * Lists the missing commands, and warns of those that answer differently.
+ * @returns the number of missing ones. @throws IMPORT_*_FAILED
+ */
 export async function listMissingCommands(
   masters: readonly Shard[],
   target: Target,
@@ -38,6 +78,7 @@ export async function listMissingCommands(
       calls.set(name, (calls.get(name) ?? 0) + count);
   if (masters.length > 0 && calls.size === 0)
     report.note("the source hides INFO commandstats, so the commands in use were not checked");
+  warnOfAccessTimes(calls, report);
   // The import itself sends this command.
   calls.delete("ft._aliaslist");
   const used = [...calls].filter(([name, count]) => count > 0 && !betweenServers.test(name));

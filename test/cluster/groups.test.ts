@@ -214,6 +214,8 @@ test("groups: an import gives each group its keys and changes", { tags: "redis8"
   const to = ["--to", `redis://127.0.0.1:${cluster.nodes[0].port}`];
   const words = commandOf(["import", `redis://127.0.0.1:${peer.port}`, ...to]);
   await Promise.all(names.map((name) => source.set(name, 1, "EX", 9000)));
+  const checked = await new Process([...words, "--check"]).ended;
+  expect(checked.output).toContain("a standalone server, but the target is in cluster mode");
   const following = new Process([...words, "--flush"]);
   await until(() => !following.alive || following.output.includes("follows the source"));
   await source.multi(names.map((name) => ["incr", name])).exec();

@@ -21,6 +21,7 @@ import {
   target,
   write,
 } from "../support/import.ts";
+import { compactValue, startNewerSource } from "../support/newer-redis.ts";
 import type { Process } from "../support/server.ts";
 
 const stream = (key: string): string[] => [
@@ -101,10 +102,35 @@ test("hosted import: after a gap in the feed, all keys are copied again", async 
 
 test("hosted import: --check lists missing commands and changes nothing", async () => {
   const source = await startHosted("redis8");
-  await source.run("ARSET array 0 x", "DEL array", "SET plain 1");
+  await source.run("ARSET array 0 x", "DEL array", "SET plain 1", "OBJECT IDLETIME plain");
   await say(target, "FLUSHALL");
   const output = await ends(1, source.url, "--check");
   expect(output).toMatch(/missing command: ARSET \(1 calls\).*each node needs.*_COMMANDS_MISSING/s);
   expect(output.match(/missing command/g)).toHaveLength(1);
+  expect(output.match(/warning: .*/g)).toEqual([expect.stringContaining("OBJECT IDLETIME")]);
   expect(await say(target, "DBSIZE")).toBe(":0");
+});
+
+test("newer source: a replica follows it, and keeps its copy at an unknown encoding", async () => {
+  const source = await startNewerSource();
+  await source.run("HSET plain a 1");
+  const first = await following(source.url, "--flush");
+  const copy = "redis.call('restore', KEYS[2], 0, redis.call('dump', KEYS[1]))";
+  await source.client.call("EVAL", copy, "2", "plain", "restored");
+  await expect.poll(() => say(target, "HLEN restored")).toBe(":1");
+  await source.run(`HSET plain b ${compactValue}`);
+  await source.client.call("EVAL", copy, "2", "plain", "compact");
+  expect((await first.ended).output).toMatch(/FORMAT_UNKNOWN.*a compact hash.*--method scan/);
+  expect(await say(target, "HLEN restored")).toBe(":1");
+});
+
+test("newer source: an unknown encoding in its snapshot switches to SCAN", async () => {
+  const source = await startNewerSource();
+  await source.run("SET early 1 EX 9000", "SELECT 1", `HSET compact a ${compactValue}`);
+  await say(target, "FLUSHALL");
+  const switched = /switching to SCAN.*a compact hash/;
+  expect(await ends(0, source.url, "--check")).toMatch(switched);
+  expect(await ends(0, source.url, "--finish", "--compare")).toMatch(switched);
+  const direct = `redis://127.0.0.1:${source.port}`;
+  expect(await ends(0, direct, "--compare", "--method", "psync")).toContain("compared 2 keys");
 });

@@ -259,6 +259,7 @@ test("import: all masters of a cluster move, and each empties only its own slots
     await expect.poll(() => say(client, "CLUSTER INFO"), { timeout: 60_000 }).toContain("state:ok");
   await low.run("SET b 1");
   await high.run("SET a 1");
+  expect(await ends(0, low.url, "--check", "--flush")).toContain("target is in standalone mode");
   await following(low.url, "--flush");
   await low.run("FLUSHALL", "INCR {b}2");
   await high.run("INCR a");

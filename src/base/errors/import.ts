@@ -32,9 +32,11 @@ export const importErrors = {
   },
   IMPORT_FORMAT_UNKNOWN: {
     retryable: false,
-    what: "the source is corrupted, or has a format that Redis 8.8 and Valkey 9.1 do not write",
+    what: "the source uses an encoding that this version cannot read",
     kept: "the source was not changed, and the target keeps the keys that were already imported",
-    todo: "check a file with redis-check-rdb. For a newer server, use a newer Strongroom",
+    todo:
+      "import from the running server with --method scan --flush, which reads such keys with " +
+      "ordinary commands. Load a file into a server first, which also shows if it is corrupted",
   },
   IMPORT_CHECK_FAILED: {
     retryable: false,

@@ -174,10 +174,10 @@ export function addImport(program: Command, context: CliContext, stop: StopReque
     .command("import")
     .summary("copy Redis data into a running node")
     .description(
-      "Copies all databases from Redis (up to 8.8) or Valkey (up to 9.1): from an RDB file, " +
-        "from append-only files, or from a running server or cluster. It follows a running " +
-        "server until you repeat the command with --finish: as a replica, or with SCAN if the " +
-        "server refuses PSYNC, as hosted services do. Ctrl-C interrupts an import, and the " +
+      "Copies all databases from Redis or Valkey: from an RDB file, from append-only files, or " +
+        "from a running server or cluster. It follows a running server until you repeat the " +
+        "command with --finish: as a replica, or with SCAN if the server refuses PSYNC, as " +
+        "hosted services do, or uses an unknown encoding. Ctrl-C interrupts an import, and the " +
         "same command resumes it.",
     )
     .argument("<source>", "an RDB file, an append-only file or directory, or redis[s]://HOST:PORT")

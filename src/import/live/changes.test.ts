@@ -3,6 +3,7 @@
 // Method: feed in commands as redis-server 7.0 and older versions send them to replicas.
 import { expect, test } from "vitest";
 import { encodeRequest } from "../../resp/requests.ts";
+import { sealParts } from "../../state/commands/rdb/payload.ts";
 import { slotOf } from "../../state/commands/slot.ts";
 import { Findings } from "../findings.ts";
 import { wholeShard } from "../shards.ts";
@@ -128,4 +129,18 @@ test("changes: commands for search indexes are left out, and a file import says 
   const findings = new Findings({ ...silent, list: (line) => void listed.push(line) }, false);
   new ChangeReader({ position: 0, database: 0 }, whole, findings).add(encode(lines[0]), nowMs);
   expect(listed).toEqual([expect.stringMatching(/^left out: any search indexes/)]);
+});
+
+test("changes: a newer payload gets a known version, unless it is corrupted or unreadable", () => {
+  const payload = (type: number, version: number) => sealParts([Buffer.of(type, 1, 118)], version);
+  const sent = (...words: (string | Buffer)[]) =>
+    readerOf()
+      .add(encodeRequest(...words), nowMs)[0]
+      .commands[0].at(-1);
+  expect(sent("RESTORE", "k", "0", payload(0, 15))).toEqual(payload(0, 14));
+  expect(sent("RESTORE", "k", "0", payload(0, 81))).toEqual(payload(0, 80));
+  expect(sent("FUNCTION", "RESTORE", payload(245, 15))).toEqual(payload(245, 14));
+  const corrupted = payload(0, 15).fill(0, 2, 3);
+  expect(sent("RESTORE", "k", "0", corrupted)).toEqual(corrupted);
+  expect(() => sent("RESTORE", "k", "0", payload(29, 15))).toThrow("a compact hash");
 });

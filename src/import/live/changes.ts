@@ -11,6 +11,7 @@ import { commandNamed } from "../../state/commands/table.ts";
 import type { Findings } from "../findings.ts";
 import { isForeignPayload } from "../rdb/foreign.ts";
 import { corrupted } from "../rdb/input.ts";
+import { readablePayload, withKnownVersion } from "../rdb/newer.ts";
 import { missingDatabase } from "../rdb/scanner.ts";
 import { owns } from "../shards.ts";
 import type { Route } from "../target.ts";
@@ -76,6 +77,15 @@ export function databasesIn(words: readonly Word[]): number[] {
 const shown = (name: string): string =>
   /^[\w.-]{1,40}$/.test(name) ? `the command ${name.toUpperCase()}` : "an unknown command";
 
+/** A newer source replicates payloads with its own RDB version. */
+function withReadablePayload(words: readonly Buffer[]): readonly Buffer[] {
+  const name = nameOf(words);
+  if (name.startsWith("restore") && words.length > 3)
+    return words.with(3, readablePayload(words[3]));
+  const hasLibraries = name === "function" && nameOf(words.slice(1)) === "restore";
+  return hasLibraries && words.length > 2 ? words.with(2, withKnownVersion(words[2])) : words;
+}
+
 export class ChangeReader {
   private readonly reader = new CommandReader();
   private readonly route: Route;
@@ -95,13 +105,14 @@ export class ChangeReader {
 
   /**
    * @returns the parts that these bytes complete.
-   * @throws IMPORT_DATA_DAMAGED, IMPORT_DATA_UNSUPPORTED, IMPORT_SLOTS_MOVED.
+   * @throws IMPORT_DATA_DAMAGED, IMPORT_DATA_UNSUPPORTED, IMPORT_FORMAT_UNKNOWN,
+   *   IMPORT_SLOTS_MOVED.
    */
   add(bytes: Buffer, nowMs: number): Changes[] {
     const parts: Changes[] = [];
     this.reader.add(bytes, (words, size) => {
       this.position += size;
-      if (words.length > 0) this.command(words, nowMs);
+      if (words.length > 0) this.command(withReadablePayload(words), nowMs);
       if (this.isOpen) return;
       const { commands, position, database } = this;
       parts.push({ commands, position, database });

@@ -32,7 +32,7 @@ const retryMs = 1000;
 const stallMsMax = 10_000;
 
 interface LiveRequest extends ScanRequest {
-  /** How to read the source. "auto" uses SCAN only if the source refuses PSYNC. */
+  /** How to read the source. "auto" uses SCAN only if PSYNC is refused, or its data unreadable. */
   readonly method: Method;
 }
 
@@ -70,6 +70,9 @@ class LiveImport implements Plan {
   /** Identifies the slot layout of both sides in the records. */
   private readonly source: string;
   private keys = 0;
+  /** True once the checks have passed, after which the target may have changed. */
+  private hasBegun = false;
+  private isUnreadable = false;
 
   constructor(request: LiveRequest, masters: readonly Shard[], target: Target) {
     this.request = request;
@@ -112,6 +115,7 @@ class LiveImport implements Plan {
   async run(): Promise<number> {
     const { target, flows, report, request } = this;
     const records = await prepareTarget(this);
+    this.hasBegun = true;
     if (!records.some((record) => record?.phase === "finishing")) {
       for (const [n, flow] of flows.entries()) flow.isLoading = records[n] === null;
       for (const flow of flows) if (!flow.isLoading) await this.awaitBacklog(flow);
@@ -167,12 +171,36 @@ class LiveImport implements Plan {
     if (layoutOf(present) !== layoutOf(this.masters)) throw slotsMoved("the slots have changed");
   }
 
+  /**
+   * Deletes an incomplete first copy, so that another method finds the target empty again.
+   * @returns false if the copy was complete. Only the operator may give that up.
+   */
+  async discardLoaded(): Promise<boolean> {
+    const { target, flows, routes, request } = this;
+    if (!this.hasBegun) return true;
+    if (!flows.some(({ isLoading }) => isLoading)) return false;
+    await target.each(async (client, group) => {
+      const own = routes.filter((route) => route.group === group);
+      const records = await Promise.all(own.map(({ recordKey }) => readRecord(client, recordKey)));
+      if (records.some((record) => record && record.owner !== request.owner)) throw takenOver();
+      if (records.some(Boolean)) await client.call("FLUSHALL");
+    });
+    return true;
+  }
+
   private async runRoute(flow: Flow): Promise<void> {
     const source = flow.isLoading ? await ReplicationSource.open(flow.master.endpoint) : null;
     try {
       if (source !== null)
         await withClient(this.target.connect(flow.route.group), (client) =>
-          this.load(flow, client, source),
+          // No command may still be on its way when `discardLoaded` empties the target.
+          this.load(flow, client, source).catch(async (error) => {
+            if (this.isUnreadable || isStrongroomError(error, "IMPORT_FORMAT_UNKNOWN")) {
+              this.isUnreadable = true;
+              await client.call("SELECT", "0");
+            }
+            throw error;
+          }),
         );
       await this.follow(flow, source);
     } finally {
@@ -292,20 +320,25 @@ class LiveImport implements Plan {
 }
 
 /**
- * Runs `withPsync`, and `withScan` instead if the source refuses to replicate. That refusal
- * precedes any change to the target.
+ * Runs `withPsync`, and `withScan` instead if the source refuses to replicate, or sends data in an
+ * unknown format. A refusal precedes any change to the target.
+ * @param undo - Reverts the changes of `withPsync`, or returns false if they must stay.
  */
 async function byMethod<Result>(
   { method, report }: LiveRequest,
   withPsync: () => Promise<Result>,
   withScan: () => Promise<Result>,
+  undo = async () => true,
 ): Promise<Result> {
   if (method === "scan") return withScan();
   try {
     return await withPsync();
   } catch (error) {
-    if (method === "psync" || !isStrongroomError(error, "IMPORT_PSYNC_REFUSED")) throw error;
-    report.note("the source does not allow PSYNC");
+    if (method === "psync" || !isStrongroomError(error)) throw error;
+    if (error.code === "IMPORT_PSYNC_REFUSED") report.note("the source does not allow PSYNC");
+    else if (error.code === "IMPORT_FORMAT_UNKNOWN" && (await undo()))
+      report.note(`switching to SCAN, because the source's snapshot contains ${error.detail}`);
+    else throw error;
     return withScan();
   }
 }
@@ -316,14 +349,15 @@ export async function importLive(request: LiveRequest): Promise<number> {
   const masters = await mastersOf(request.source);
   if (masters.length > 1) request.report.note(`the source has ${masters.length} masters`);
   const withScan = () => importByScan(request, masters, target);
+  const task = new LiveImport(request, masters, target);
   const withPsync = async (): Promise<number> => {
-    const task = new LiveImport(request, masters, target);
     if (!request.checks) return task.run();
     await checkImport(task);
     return 0;
   };
   const continuesScan = request.filled !== "flush" && (await scanRecordIn(target)) !== null;
-  return continuesScan ? withScan() : byMethod(request, withPsync, withScan);
+  if (continuesScan) return withScan();
+  return byMethod(request, withPsync, withScan, () => task.discardLoaded());
 }
 
 /** @returns the number of keys. @throws IMPORT_DIFFERS, and other IMPORT_* errors. */

@@ -13,6 +13,7 @@ import type { Findings } from "../findings.ts";
 import { isForeignPayload } from "../rdb/foreign.ts";
 import { corrupted } from "../rdb/input.ts";
 import { RdbLoader } from "../rdb/loader.ts";
+import { readablePayload } from "../rdb/newer.ts";
 import { inputOf, keyRecord, valueIn } from "../rdb/records.ts";
 import { type StreamPosition, streamPositionIn } from "./source.ts";
 import { placeOf, type SuspectKeys } from "./suspect-keys.ts";
@@ -29,7 +30,8 @@ function sourceValueOf(suspectKey: string, replies: readonly Value[]): SourceVal
   const refusal = replies.flat().find((reply) => reply instanceof ReplyError);
   // This is not IMPORT_SOURCE_FAILED, which the import would retry.
   if (refusal !== undefined) throw new StrongroomError("IMPORT_DUMP_REFUSED", replyText(refusal));
-  const [info, payload, time, clock] = [replies.at(-1)].flat();
+  const [info, dumped, time, clock] = [replies.at(-1)].flat();
+  const payload = Buffer.isBuffer(dumped) ? readablePayload(dumped) : dumped;
   const isValid = payload === null || (Buffer.isBuffer(payload) && isPayload(payload));
   const [seconds, microseconds] = Array.isArray(clock) ? clock.map(Number) : [0, 0];
   const nowMs = seconds * 1000 + Math.floor(microseconds / 1000);

@@ -10,6 +10,7 @@ import { RdbReader } from "../../state/commands/rdb/strings.ts";
 import { collectionKind, isCollection, type Typed } from "./chunks.ts";
 import { countOf } from "./extent.ts";
 import { corrupted, type PartReader, type RdbInput } from "./input.ts";
+import { newerType } from "./newer.ts";
 
 const moduleType = rdbType.module;
 const arrayType = 28;
@@ -138,6 +139,8 @@ export async function skipForeign(input: RdbInput, type: number): Promise<string
 /** Names any type for a message, such as "a sorted set". */
 export function typeInWords(typed: Typed): string {
   const { type } = typed;
+  const newer = newerType(typed);
+  if (newer !== null) return newer;
   const kind = collectionKind(typed);
   if (kind !== null) return kind === "zset" ? "a sorted set" : `a ${kind}`;
   if (type === rdbType.string) return "a string";

@@ -158,7 +158,6 @@ test("rdb: values that cannot be stored are named, and skipped on request", asyn
     'skipped: key "list" in database 16: a database above 15',
   ]);
   expect(String(found.call("GET", "number"))).toBe("-12345");
-  await expect(new Database().load(rdbFile([], 15))).rejects.toThrow("RDB version 15");
 });
 
 test.each([
@@ -211,6 +210,31 @@ test("rdb: the private types and notes of forks are named, and the import contin
   ]);
   expect(String(found.call("GET", "number"))).toBe("-12345");
 });
+
+test.each([15, 16, 81])(
+  "rdb: the known types of the newer version %i are read",
+  async (version) => {
+    const rows = ["string", "small hash", "stream"].map((key) => source.row(key));
+    const found = await new Database().load(rdbFile(rows, version));
+    expect(found.call("HGETALL", "small hash")).toEqual(source.call("HGETALL", "small hash"));
+    expect(found.call("EXISTS", "string", "stream")).toBe(2);
+  },
+);
+
+test.each([
+  [15, "f2 ff", "the templates of the compact hashes"],
+  [15, "1e 016b 027b7d", "a compact hash of Redis 8.10, type 30"],
+  [16, "40 016b 00", "type 64 in RDB version 16"],
+  [16, "f1 ff", "the opcode 241 in RDB version 16"],
+  [81, "18 016b 00", "type 24 in RDB version 81"],
+])(
+  "rdb: in version %i, %s is named, and not taken for a fork's type",
+  async (version, row, name) => {
+    const found = new Database();
+    found.skips = true;
+    await expect(found.load(rdbFile([hex(row)], version))).rejects.toThrow(name);
+  },
+);
 
 test("rdb: a value whose end is unknown is named before the import stops", async () => {
   const found = new Database();

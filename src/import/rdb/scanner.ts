@@ -1,25 +1,28 @@
 /**
  * Scans RDB data from Redis up to 8.8 and Valkey up to 9.1 (see rdb.h in each), and emits every key
- * that the target can store. It reports and skips the others.
+ * that the target can store. It reports and skips the others. For later versions, see newer.ts.
  * @module
  */
-import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError } from "../../base/errors.ts";
 import { isJsonNext } from "../../state/commands/rdb/json.ts";
-import { isKnownVersion, rdbType, streamTypes } from "../../state/commands/rdb/payload.ts";
-import { timedHashVersion } from "../../state/commands/rdb/timed-hash.ts";
+import { rdbType, streamTypes } from "../../state/commands/rdb/payload.ts";
 import { type Findings, type KeyPlace, keyText, quoted } from "../findings.ts";
 import { isRecordKey } from "../record.ts";
 import { chunksOf, isCollection } from "./chunks.ts";
 import { countOf } from "./extent.ts";
 import { passModuleData, readModule, searchModules, skipForeign, typeInWords } from "./foreign.ts";
 import { corrupted, type PartReader, type RdbInput, stringOf } from "./input.ts";
+import { isOfValkey, newerType, unknownOpcode, unreadable } from "./newer.ts";
 import { readStream } from "./stream.ts";
 
 /** Starting with this version, the data ends with a checksum. */
 const versionSummed = 5;
 export const headerBytes = 9;
 
-/** The markers between keys. Smaller numbers are value types. */
+/** Value types count up from 0, and markers count down from 255. */
+const markerMin = 128;
+
+/** The markers between keys. */
 export const marker = {
   /**
    * In Redis, data that modules attach to the next key. In Valkey, slots that are being imported.
@@ -79,15 +82,12 @@ function headOf(reader: PartReader): Head {
     else if (code === marker.idle) countOf(reader);
     else if (code === marker.frequency) reader.byte();
     else {
-      const key = code >= marker.special ? Buffer.alloc(0) : stringOf(reader);
+      const key = code >= markerMin ? Buffer.alloc(0) : stringOf(reader);
       return { code, expireAt: time === -1 ? 0 : Math.max(1, time), key };
     }
   }
   throw corrupted("a key has too many attributes");
 }
-
-/** The import cannot even skip such an item, because it does not know where the item ends. */
-const unreadable = (detail: string) => new StrongroomError("IMPORT_FORMAT_UNKNOWN", detail);
 
 export const isRdb = (head: Buffer): boolean =>
   /^(REDIS\d{4}|VALKEY\d{3})/.test(head.toString("latin1", 0, headerBytes));
@@ -134,7 +134,7 @@ export class RdbScanner {
     let expireAt = 0;
     for (let head = await input.read(headOf); head.code !== marker.end; ) {
       expireAt = head.expireAt || expireAt;
-      if (head.code >= marker.special) await this.readMarker(head.code);
+      if (head.code >= markerMin) await this.readMarker(head.code);
       else {
         await this.readKey({ ...head, expireAt });
         expireAt = 0;
@@ -153,7 +153,6 @@ export class RdbScanner {
     const head = await this.options.input.read((reader) => reader.take(headerBytes) as Buffer);
     if (!isRdb(head)) throw corrupted("it does not have an RDB header");
     this.version = Number(head.toString("latin1").replace(/^\D+/, ""));
-    if (!isKnownVersion(this.version)) throw unreadable(`RDB version ${this.version}`);
   }
 
   private async readMarker(code: number): Promise<void> {
@@ -189,8 +188,10 @@ export class RdbScanner {
       case marker.special:
         await this.readSpecial();
         break;
-      default:
+      case marker.oldFunction:
         throw unreadable("functions from a release candidate of Redis 7.0");
+      default:
+        throw unreadable(unknownOpcode(code, this.version));
     }
   }
 
@@ -209,7 +210,7 @@ export class RdbScanner {
 
   private async readSpecial(): Promise<void> {
     const { input, findings } = this.options;
-    if (this.version === timedHashVersion.valkey) {
+    if (isOfValkey(this.version)) {
       await input.read(stringOf);
       for (let left = 2 * (await input.read(countOf)); left > 0; left--) await input.read(countOf);
       return;
@@ -238,6 +239,8 @@ export class RdbScanner {
   private async readValue(entry: Entry): Promise<void> {
     const { input, findings, takes, databaseCount } = this.options;
     const { key, type, database } = entry;
+    const newer = newerType(entry);
+    if (newer !== null) throw unreadable(newer);
     const isStored =
       type === rdbType.module
         ? await input.read(isJsonNext)

@@ -70,7 +70,7 @@ export async function statusOf(source: ScanSource, isCluster: boolean): Promise<
   const sections = ["server", "replication", "commandstats"].map((name) => source.info(name));
   const [server, replication, statistics] = await Promise.all(sections);
   const role = /^role:(\w+)/m.exec(replication)?.[1] ?? (await helloField(source.client, "role"));
-  if (role === "slave" || role === "replica")
+  if (role === "slave" || role === "replica" || /^strongroom_role:follower/m.test(replication))
     throw sideError("source", "it is a replica, which may lack writes; use the primary's address");
   const nodes = isCluster ? String(await source.client.call("CLUSTER", "NODES")) : "";
   // The epoch and the slots follow the node's id, address, flags, master and two timestamps.

@@ -9,6 +9,7 @@ import { isPayload } from "../../state/commands/rdb/payload.ts";
 import { type Findings, keyText } from "../findings.ts";
 import { isSkippable } from "../rdb/foreign.ts";
 import { corrupted, type RdbInput } from "../rdb/input.ts";
+import { newerTypeIn, withKnownVersion } from "../rdb/newer.ts";
 import { inputOf, keyRecord, libraryRecord, type RdbValue, valueIn } from "../rdb/records.ts";
 import type { Shard } from "../shards.ts";
 import { KeyChanged, version as typedVersion, valueReaders } from "./by-type.ts";
@@ -132,9 +133,10 @@ export class ValueSource {
   /** @returns null if the key is absent or skipped. */
   private valueOf(database: number, key: Buffer, reply: Value | undefined) {
     if (reply === undefined || isUnavailable(reply)) return this.readByType(database, key);
-    const payload = this.source.checked("DUMP", reply) as Buffer | null;
-    if (payload === null) return null;
-    if (!isPayload(payload)) return this.readByType(database, key);
+    const dumped = this.source.checked("DUMP", reply) as Buffer | null;
+    if (dumped === null) return null;
+    const payload = withKnownVersion(dumped);
+    if (newerTypeIn(dumped) !== null || !isPayload(payload)) return this.readByType(database, key);
     const value = valueIn(payload);
     return isSkippable(value) ? value : this.readByType(database, key);
   }
