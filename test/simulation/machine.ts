@@ -352,7 +352,10 @@ export class Machine {
     if (replica === null || !this.serves || replica.machine.midEntry || this.disk.crashed) return;
     if (!replica.state.isServing || replica.entryGuard.omittedFrom !== 0) return;
     if (this.group.cluster.decay.isCorrupted(this)) return;
-    const hash = stateHash(replica.databases, (data) => primitives.sha256(data)).toString("hex");
+    const { databases, machine } = replica;
+    const digest = () => stateHash(databases, (data) => primitives.sha256(data));
+    // A node that has applied no write since it opened its store has not set the keyspace's time.
+    const hash = databases.execution.inspect(machine.timeMs, digest).toString("hex");
     this.group.lineage.compare(this.applied, hash, this.name);
     for (const { clientAddress, nodeId } of this.node?.cluster?.members ?? [])
       if (clientAddress !== `${nodeId}:2`) throw new Finding("forged address", clientAddress);
