@@ -60,6 +60,16 @@ beforeAll(async () => {
   operator = await Visitor.operator(own.dataDir);
 });
 
+test("cluster: a follower's charts show the writes that its leader runs", async () => {
+  const legend = (name: string) => operator.page.getByRole("region", { name }).textContent();
+  const whileWriting = (name: string) => async () => {
+    await call(other, "SET", "{b}1", "x");
+    return legend(name);
+  };
+  await expect.poll(whileWriting("Commands per second")).toMatch(/Writes\s*[1-9]/);
+  await expect.poll(whileWriting("Latency")).toMatch(/Write p99\s*\d/);
+});
+
 test("cluster: a follower shows all groups, their backups and keys, and a join token", async () => {
   await operator.sees("The database is healthy, encrypted and backed up.");
   await operator.sees("3 of 3 nodes up, in 2 groups");

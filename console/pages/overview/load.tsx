@@ -1,5 +1,6 @@
 /**
- * The charts of one node. Each call fetches only the new samples.
+ * The charts of a group's load, and of one node's memory and disk.
+ * Each call fetches only the new samples.
  * @module
  */
 import type { ComponentChildren } from "preact";
@@ -93,7 +94,7 @@ export function Load({
   }, source);
   const others = groups
     .filter(({ members }) => members.length > 0 && !members.some(({ self }) => self))
-    .map((one) => [one.group, `Leader of group ${one.group}`] as const);
+    .map((one) => [one.group, `Group ${one.group}`] as const);
   return (
     <>
       <header class="heading section">
@@ -101,10 +102,10 @@ export function Load({
         <div class="row">
           {others.length > 0 && (
             <Tabs
-              label="Node"
+              label="Group"
               value={group}
               onValue={setGroup}
-              options={[[null, "This node"], ...others]}
+              options={[[null, "This group"], ...others]}
             />
           )}
           <Tabs label="Period" value={spanMs} onValue={setSpanMs} options={spans} />

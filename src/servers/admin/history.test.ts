@@ -1,7 +1,7 @@
 // Goal: the samples are rates and percentiles of their own period, in order and bounded.
 import { expect, test } from "vitest";
 import type { CommandMetrics } from "../../replica/metrics.ts";
-import { History } from "./history.ts";
+import { History, withLoadOf } from "./history.ts";
 import { NodeDouble } from "./testing/double.ts";
 
 const node = new NodeDouble();
@@ -29,6 +29,16 @@ test("history: it has one hour, stays in order, and forgets events after ten min
   expect([history.eventsAt(599_000), history.eventsAt(600_000)]).toEqual([["flush-failed"], []]);
   history.add(3_000_000, at(4_000_000), null);
   expect(history.samples.slice(-2).map(({ timeMs }) => timeMs)).toEqual([2_998_001, 3_000_000]);
+});
+
+test("history: another node's load is added for the same moments, despite its clock", () => {
+  const history = new History();
+  for (const ms of [0, 2000, 4000, 6000, 8000]) history.add(ms, at(ms, { hits: ms }), null);
+  const [first] = history.samples;
+  const other = { ...first, timeMs: 63_000, writes: 7, writeMedianMs: 3, storeBytes: 1e9 };
+  const samples = withLoadOf(history.samples, [other], 60_000);
+  expect(samples.map(({ writes }) => writes)).toEqual([0, 7, 7, 0]);
+  expect(samples[1]).toMatchObject({ hits: 2000, writeMedianMs: 3, storeBytes: first.storeBytes });
 });
 
 test("history: after CONFIG RESETSTAT, no sample includes the earlier load", () => {

@@ -9,6 +9,8 @@ import type { CommandMetrics, NodeMetrics } from "../../replica/metrics.ts";
 import type { Plain } from "./convert.ts";
 
 export const sampleEveryMs = 2000;
+/** An older sample of another node no longer describes the same moment. */
+export const sampleAgeMsMax = 2 * sampleEveryMs;
 const samplesMax = 1800;
 const eventMsMax = 600_000;
 
@@ -38,12 +40,46 @@ function countersOf(node: NodeMetrics, commands: CommandMetrics | null) {
   };
 }
 
+type Sample = Plain<LoadSample>;
+
+const slower = (one?: number, other?: number): number | undefined =>
+  one === undefined || other === undefined ? (one ?? other) : Math.max(one, other);
+
+/**
+ * Adds to each sample the load in another node's preceding sample. A command counts on the node
+ * that has run it, so rates add up. Sizes remain those of this node.
+ * @param aheadMs - How far the other node's clock is ahead.
+ */
+export function withLoadOf(own: readonly Sample[], others: readonly Sample[], aheadMs: number) {
+  let next = 0;
+  return own.map((sample): Sample => {
+    const timeMs = sample.timeMs + aheadMs;
+    while (next < others.length && others[next].timeMs <= timeMs) next++;
+    const other = others[next - 1];
+    if (other === undefined || timeMs - other.timeMs > sampleAgeMsMax) return sample;
+    return {
+      ...sample,
+      commands: sample.commands + other.commands,
+      writes: sample.writes + other.writes,
+      hits: sample.hits + other.hits,
+      misses: sample.misses + other.misses,
+      writeMedianMs: (other.writes > sample.writes ? other : sample).writeMedianMs,
+      writeSlowMs: slower(sample.writeSlowMs, other.writeSlowMs),
+      readSlowMs: slower(sample.readSlowMs, other.readSlowMs),
+    };
+  });
+}
+
 export class History {
   /** Oldest first. */
-  readonly samples: Plain<LoadSample>[] = [];
+  readonly samples: Sample[] = [];
   #last: ReturnType<typeof countersOf> | null = null;
   /** For each alarm event, the node's uptime when it was last seen. */
   readonly #events = new Map<string, number>();
+
+  after(ms: number): Sample[] {
+    return this.samples.filter(({ timeMs }) => timeMs > ms);
+  }
 
   /** The events of the last ten minutes. */
   eventsAt(uptimeMs: number): string[] {

@@ -22,12 +22,13 @@ import {
 import type { ClusterMembership } from "../../../replica/api/peer-api.ts";
 import { definePeerCall } from "../../../replica/api/peer-call.ts";
 import type { CommandMetrics, NodeMetrics } from "../../../replica/metrics.ts";
+import { liveOthers } from "../../../storage/log/cluster-log.ts";
 import type { AdminBackend } from "../backend.ts";
 import type { EtcdReport } from "../client.ts";
 import { clusterMembers, etcdsOf, groupNumbers, stoppedMembers } from "../cluster.ts";
 import { toMessage, toPlain } from "../convert.ts";
 import type { OtherGroups } from "../groups.ts";
-import { History, sampleEveryMs } from "../history.ts";
+import { History, sampleAgeMsMax, sampleEveryMs, withLoadOf } from "../history.ts";
 import {
   type Alarm,
   alarmIn,
@@ -43,7 +44,7 @@ import { problemsOfGroup } from "./members.ts";
 import type { RiskSource } from "./risks.ts";
 
 /** Nodes and etcd members have 2 seconds to respond. */
-const waitsMs = { stopped: 2000, alarms: 2000, etcd: 2500, group: 3500 } as const;
+const waitsMs = { stopped: 2000, alarms: 2000, load: 2000, etcd: 2500, group: 3500 } as const;
 const etcdAgeMsMax = 10_000;
 /** Expressed as a fraction of the node's time. */
 const countingShareMax = 0.002;
@@ -59,6 +60,16 @@ const alarmsCall = definePeerCall(
   "admin.alarms",
   { idempotent: true },
   async (own: () => Alarm[]) => own(),
+);
+
+/** The request is a period instead of a time, because the nodes' clocks may differ. */
+const loadCall = definePeerCall(
+  "admin.load",
+  { idempotent: true },
+  async (history: History, periodMs: number) => {
+    const nowMs = Date.now();
+    return { nowMs, samples: history.after(nowMs - periodMs) };
+  },
 );
 
 /** Null if the work fails or takes too long. */
@@ -109,6 +120,7 @@ export class Overview {
     this.#audit = audit;
     this.#risks = risks;
     backend.cluster?.peers.serve(() => this.#ownAlarms(), [alarmsCall]);
+    backend.cluster?.peers.serve(this.history, [loadCall]);
     this.#timer = setInterval(() => this.#sample(), sampleEveryMs).unref();
     this.#sample();
   }
@@ -123,6 +135,20 @@ export class Overview {
     } catch {
       // The node is replacing its store, so the charts will show a gap.
     }
+  }
+
+  /** The load of this node's group. A node that does not respond raises an alarm in `health`. */
+  async load(afterMs: number): Promise<History["samples"]> {
+    const { cluster } = this.#backend;
+    let samples = this.history.after(afterMs);
+    if (cluster === null || samples.length === 0) return samples;
+    const periodMs = Date.now() - samples[0].timeMs + sampleAgeMsMax;
+    const adding = liveOthers(cluster).map(async (member) => {
+      const other = await within(waitsMs.load, cluster.peers.atNode(member, loadCall, periodMs));
+      if (other !== null) samples = withLoadOf(samples, other.samples, other.nowMs - Date.now());
+    });
+    await Promise.all(adding);
+    return samples;
   }
 
   /** @param others - If null, the other groups and the alarms about etcds are omitted. */

@@ -85,11 +85,10 @@ function surveying(
       ...(await overview.health(ownGroupOnly ? null : groups)),
       acceptedRisks: [...acceptedRisks],
     })),
-    getLoad: ({ afterMs }) => ({
-      samples: overview.history.samples
-        .filter(({ timeMs }) => timeMs > Number(afterMs))
-        .map((sample) => toMessage(LoadSampleSchema, sample)),
-    }),
+    getLoad: async ({ afterMs }) => {
+      const samples = await overview.load(Number(afterMs));
+      return { samples: samples.map((sample) => toMessage(LoadSampleSchema, sample)) };
+    },
     listBackup: answering(async (_request, context: HandlerContext | undefined) => {
       const listed = await list();
       return context !== undefined && isOperator(principalOf(context))

@@ -4822,7 +4822,8 @@ export const AdminService: GenService<{
     output: typeof GetHealthResponseSchema;
   },
   /**
-   * Returns the load of this node in the last hour: one sample for each 2 seconds, oldest first.
+   * Returns the load of this node's group in the last hour: one sample for each 2 seconds, oldest
+   * first. The sizes are those of this node.
    *
    * @generated from rpc strongroom.admin.v1.AdminService.GetLoad
    */
