@@ -268,7 +268,7 @@ test("cluster: a client that leaves while it waits takes no element, at any node
   const admins = cluster.nodes.map(({ port }) => new Redis({ port }));
   const blocked = async (): Promise<number> => {
     const infos = await Promise.all(admins.map((admin) => admin.info("clients")));
-    return infos.reduce((sum, info) => sum + Number(/blocked_clients:(\d+)/.exec(info)?.[1]), 0);
+    return Math.max(...infos.map((info) => Number(/blocked_clients:(\d+)/.exec(info)?.[1])));
   };
   for (const { port } of cluster.nodes) {
     const socket = connect(port, "127.0.0.1").resume();

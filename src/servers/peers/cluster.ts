@@ -16,9 +16,12 @@ import type {
   RelayEvents,
   RelayedSession,
 } from "../redis/cluster-api.ts";
+import { groupCalls } from "../redis/commands/peer-calls.ts";
 import type { RedisServer } from "../redis/server/server.ts";
 import type { PeerLink } from "./link.ts";
+import { MonitorFeeds, monitorService } from "./monitor.ts";
 import type { PeerConnections } from "./network.ts";
+import { OtherNodeCalls } from "./other-nodes.ts";
 import { Progress } from "./progress.ts";
 import { Publisher, publishService } from "./publish.ts";
 import { relayService } from "./relay/incoming.ts";
@@ -34,6 +37,7 @@ const appliedCall = definePeerCall(
 
 export class ClusterConnections implements ClusterAccess, RelayNetwork {
   readonly view: ClusterMembership;
+  readonly otherNodes: OtherNodeCalls;
   noLeaderMs = Number.NEGATIVE_INFINITY;
   private readonly network: PeerConnections;
   private readonly peers: Peers;
@@ -45,6 +49,7 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
   private readonly reports = new Map<string, SubscriptionReport>();
   /** Null before `serve` and after `close`. */
   private server: RedisServer | null = null;
+  private monitorFeeds: MonitorFeeds | null = null;
   /** Concurrent requests share one transfer, and with it the limit on elections. */
   private transfer: Promise<void> | null = null;
 
@@ -52,6 +57,7 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
     this.network = network;
     this.peers = view.peers;
     this.view = view;
+    this.otherNodes = new OtherNodeCalls(view, view.peers);
     network.isBusy = (id) => view.members.some(({ nodeId, isBusy }) => nodeId === id && isBusy);
     view.onChange(() => this.update());
     view.groups?.onChange(() => this.update());
@@ -66,12 +72,14 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
     this.network.serve(serviceNumbers.relay, relayService(server));
     this.network.serve(serviceNumbers.publish, publishService(server));
     this.network.serve(serviceNumbers.subscriptions, subscriptionsService(server.pubsub));
+    this.network.serve(serviceNumbers.monitor, monitorService(server));
+    this.monitorFeeds = new MonitorFeeds(server, (member) => this.connect(member));
     this.server = server;
     server.pubsub.onChange = (kind, name, change) => {
       for (const report of this.reports.values()) report.changed(kind, name, change);
     };
     this.update();
-    this.peers.serve(server, [appliedCall]);
+    this.peers.serve(server, [appliedCall, ...groupCalls]);
     this.peers.serve(this.view, [resignCall]);
   }
 
@@ -97,6 +105,10 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
 
   reportSubscriptions(): Promise<unknown> {
     return Promise.all([...this.reports.values()].map((report) => report.confirmed()));
+  }
+
+  async monitorOthers(): Promise<void> {
+    await this.monitorFeeds?.start();
   }
 
   private get others(): readonly Member[] {

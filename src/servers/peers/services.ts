@@ -14,6 +14,8 @@ export const serviceNumbers = {
   publish: 6,
   /** Subscriber counts, for the other nodes of the group. */
   subscriptions: 17,
+  /** The lines of MONITOR. */
+  monitor: 18,
 } as const;
 
 /** @returns the receiver of the stream's events. `request` is valid only during the call. */

@@ -19,7 +19,6 @@ export interface AclLogEntry extends Refusal {
   readonly count: number;
   /** The client's line in CLIENT LIST. */
   readonly client: string;
-  /** Numbered from 0. */
   readonly id: number;
   readonly firstMs: number;
   readonly atMs: number;
@@ -38,13 +37,35 @@ export const noRefusals = (): Record<Refusal["reason"], number> => ({
   database: 0,
 });
 
+/** Combines the logs of several nodes, as if one node had seen all refusals. */
+export function mergeLogs(logs: readonly (readonly AclLogEntry[])[]): AclLogEntry[] {
+  const all = logs.flat().sort((one, other) => one.firstMs - other.firstMs);
+  const kindOf = ({ reason, context, object, user }: Refusal): string =>
+    JSON.stringify([reason, context, object, user]);
+  const merged: AclLogEntry[] = [];
+  for (const [first, ...later] of Map.groupBy(all, kindOf).values()) {
+    merged.push(first);
+    for (const entry of later) {
+      const known = merged.pop() as AclLogEntry;
+      const { client, atMs } = entry.atMs > known.atMs ? entry : known;
+      if (entry.firstMs - known.atMs > groupingMs) merged.push(known, entry);
+      else merged.push({ ...known, client, atMs, count: known.count + entry.count });
+    }
+  }
+  return merged.sort((one, other) => other.atMs - one.atMs || other.id - one.id);
+}
+
 export class AclLog {
   entries: readonly AclLogEntry[] = [];
   /** `acllog-max-len` */
   lengthMax = 128;
-  private nextId = 0;
+  private readonly nextId: () => number;
   /** Counts of all denials, for INFO. */
   counts = noRefusals();
+
+  constructor(nextId: () => number) {
+    this.nextId = nextId;
+  }
 
   note(refusal: Refusal, client: string, nowMs: number): void {
     const object = refusal.object.slice(0, objectBytesMax);
@@ -56,7 +77,7 @@ export class AclLog {
         entry.user === refusal.user &&
         nowMs - entry.atMs <= groupingMs,
     );
-    const { id, firstMs, count } = known ?? { id: this.nextId++, firstMs: nowMs, count: 0 };
+    const { id, firstMs, count } = known ?? { id: this.nextId(), firstMs: nowMs, count: 0 };
     const entry = { ...refusal, object, count: count + 1, client, id, firstMs, atMs: nowMs };
     this.counts[refusal.reason]++;
     const others = this.entries.filter((other) => other !== known);

@@ -65,7 +65,7 @@ export class PendingAudit {
 /** @param user - Null if no user has logged in. */
 function sourceOf(client: ClientConnection, user: User | null = userOf(client)) {
   return {
-    who: `client ${client.id}`,
+    who: `client ${client.clientId}`,
     ...(user === null ? {} : { user: user.name }),
     ...(client.transport.unix ? { from: "unix" } : placeOf(client.address)),
   };

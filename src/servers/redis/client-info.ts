@@ -23,7 +23,8 @@ export function flagsOf(server: ServerContext, client: ClientConnection): string
   if (session.replica !== null) flags += "S";
   if (typeOf(client) === "pubsub") flags += "P";
   if (session.transaction !== null) flags += "x";
-  if (client.blocked || server.pause.has(client)) flags += "b";
+  const isBlocked = server.relays ? client.awaitsElement : client.blocked;
+  if (isBlocked || server.pause.has(client)) flags += "b";
   if (session.tracking !== null) flags += "t";
   if (session.tracking?.isBroken) flags += "R";
   if (session.tracking?.mode === "broadcast") flags += "B";
@@ -53,15 +54,17 @@ function sizesOf({ args }: Pick<Call, "args">): { argumentBytes: number; request
 
 const notRunning = { argumentBytes: 0, requestBytes: 0 };
 
-/** @param call - The running command, which belongs to one of the connections. */
-export function describe(call: Omit<Call, "reply">, client: ClientConnection): string {
+/** The running command, whose client is null if it is connected to another node. */
+export type Asker = Pick<Call, "server" | "args"> & { readonly client: ClientConnection | null };
+
+export function describe(call: Asker, client: ClientConnection): string {
   const { server } = call;
   const { session, stats, totals } = client;
   const { argumentBytes, requestBytes } = call.client === client ? sizesOf(call) : notRunning;
   const { transaction } = session;
   const unsent = stats.outputBytes - stats.replyBytes;
   const fields: [string, string | number][] = [
-    ["id", client.id],
+    ["id", client.clientId],
     ["addr", client.address],
     ["laddr", client.transport.localAddress],
     ["fd", client.transport.fd],

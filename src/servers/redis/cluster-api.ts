@@ -3,8 +3,10 @@
  * leader, so a client can connect to any node. `peers` implements the connections.
  * @module
  */
+
 import type { StrongroomError } from "../../base/errors.ts";
 import type { ClusterView } from "../../replica/api/peer-api.ts";
+import type { PeerCall } from "../../replica/api/peer-call.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 
 /** Describes how the reads of a caching client are tracked. See CLIENT TRACKING. */
@@ -22,8 +24,17 @@ export interface TrackedReads {
   readonly caching: boolean | null;
 }
 
+/** The node to which a client is connected, and the id that it has given to the client. */
+export interface ClientOrigin {
+  readonly nodeId: string;
+  readonly id: number;
+}
+
 /** The state of a client that the leader needs to run its commands. */
 export interface RelayedSession {
+  /** Version 1.0.0-rc.2 sends neither of these two. */
+  readonly origin?: ClientOrigin;
+  readonly noTouch?: boolean;
   readonly user: string;
   /** Addresses of the connection between the client and its node. */
   readonly address: string;
@@ -90,8 +101,36 @@ export interface Relay {
 
 export type MessageKind = "channels" | "shardChannels";
 
+/** The outcomes of a call, by node id. A node that does not serve the call is in neither map. */
+export interface Answers<Result> {
+  readonly results: ReadonlyMap<string, Result>;
+  /** The reasons why nodes have no result. The call may still have run there. */
+  readonly failures: ReadonlyMap<string, string>;
+  /** True if every node that was asked has a result. */
+  readonly isComplete: boolean;
+}
+
+/** Runs a call on the other live nodes of the group. Neither method rejects. */
+export interface OtherNodes {
+  /** For a call without effects. It skips a node that has not answered the previous one yet. */
+  report<Request, Result>(
+    call: PeerCall<never, Request, Result>,
+    request: Request,
+    waitMs?: number,
+  ): Promise<Answers<Result>>;
+  /** @param nodeIds - Restricts the call to these nodes. */
+  change<Request, Result>(
+    call: PeerCall<never, Request, Result>,
+    request: Request,
+    nodeIds?: readonly string[],
+  ): Promise<Answers<Result>>;
+}
+
 export interface ClusterAccess {
   readonly view: ClusterView;
+  readonly otherNodes: OtherNodes;
+  /** Resolves once the responsive nodes of the group send their MONITOR lines to this one. */
+  monitorOthers(): Promise<unknown>;
   /** Finds the leader and connects to it, then calls `opened` or `closed`. */
   relay(session: RelayedSession, events: RelayEvents): Relay;
   /**

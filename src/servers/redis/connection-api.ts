@@ -8,6 +8,7 @@ import type { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
 import type { ClientAudit } from "./audit.ts";
 import type { ClientEviction } from "./client-eviction.ts";
+import type { ClientOrigin } from "./cluster-api.ts";
 import type {
   ClientConnection,
   PauseState,
@@ -31,6 +32,7 @@ export interface Transport {
   readonly receivedAgoMs?: number;
   /** True if the client is connected to another node, which forwards its commands here. */
   readonly relayed?: true;
+  readonly origin?: ClientOrigin | undefined;
   /**
    * True if the client cannot reach other nodes, so that a follower relays its commands instead of
    * replying MOVED.
@@ -119,8 +121,6 @@ export interface ConnectionServer extends ServerContext {
   readonly totalOutput: TotalOutput;
   readonly eviction: ClientEviction;
   readonly audit: ClientAudit;
-  /** Updates `nowMs`, at most once per tick. */
-  refreshClock(): void;
   /** Calls `connection.turn()` at the end of the tick. */
   resumeAtTickEnd(connection: ParkedConnection): void;
   /** Calls `connection.flush()` at the end of the tick. */

@@ -18,7 +18,7 @@ import type { LiveSubscribers } from "../../state/commands/scripting/subscribers
 import type { Member } from "../../storage/log/cluster-log.ts";
 import type { AclFile } from "./acl-file.ts";
 import type { AclLog } from "./acl-log.ts";
-import type { ClientAddresses, ClusterAccess, TrackedReads } from "./cluster-api.ts";
+import type { ClientAddresses, ClientOrigin, ClusterAccess, TrackedReads } from "./cluster-api.ts";
 import type { Engine, QueuedCommand, WaitEnd, WatchToken } from "./engine-api.ts";
 import type { Host } from "./host.ts";
 import type { Latency } from "./latency.ts";
@@ -123,7 +123,10 @@ export interface ClientMemory {
 
 /** The part of a connection that commands use. */
 export interface ClientConnection {
+  /** The key in `ServerContext.clients`. Only this node knows it. */
   readonly id: number;
+  /** The id that clients see. It is unique in the group, and the leader's copy has the same one. */
+  readonly clientId: number;
   readonly session: Session;
   /** "127.0.0.1:1234", or the path of the Unix socket followed by ":0". */
   readonly address: string;
@@ -133,6 +136,7 @@ export interface ClientConnection {
     readonly fd: number;
     readonly followsNoRedirection?: true;
     readonly encrypted?: boolean;
+    readonly origin?: ClientOrigin | undefined;
   };
   /** True if the client is connected to another node, which forwards its commands here. */
   readonly relayed: boolean;
@@ -147,6 +151,8 @@ export interface ClientConnection {
   readonly totals: Readonly<Record<"commands" | "reads" | "inputBytes" | "outputBytes", number>>;
   /** True while the client waits in a blocking command. */
   readonly blocked: boolean;
+  /** Like `blocked`, but also true while the command is being logged, or waits on the leader. */
+  readonly awaitsElement: boolean;
   /** See `Engine.blocked`. */
   unblock(end: WaitEnd, done?: (ended: boolean) => void): boolean;
   /** Used for pub/sub messages and MONITOR lines. */
@@ -446,6 +452,9 @@ export interface TrackingTable {
   noteAnswered(client: ClientConnection): void;
 }
 
+/** Passes a line of MONITOR to another node. */
+export type MonitorFeed = (line: string) => void;
+
 /** CLIENT PAUSE. */
 export interface PauseState {
   /** True if any commands are paused. */
@@ -479,6 +488,10 @@ export interface ServerContext {
   readonly host: Host;
   readonly table: CommandTable;
   readonly clients: ReadonlyMap<number, ClientConnection>;
+  /** The relayed ones among `clients`. Their own nodes list, count and time them. */
+  readonly copies: ReadonlySet<ClientConnection>;
+  /** See `client-ids.ts`. */
+  readonly idBase: number;
   readonly settings: ConfigParameters;
   readonly limits: RespLimits;
   readonly outputLimits: OutputLimits;
@@ -499,12 +512,13 @@ export interface ServerContext {
   };
   readonly pubsub: PubSub;
   readonly masterNames: MasterNames;
-  readonly monitors: Set<ClientConnection>;
+  readonly monitors: Set<ClientConnection | MonitorFeed>;
   readonly pause: PauseState;
   readonly runId: string;
   readonly startMs: number;
   /** Wall clock in ms, updated at most once per tick. */
   readonly nowMs: number;
+  refreshClock(): void;
   /** `min-replicas-to-write`, and `min-replicas-max-lag` in seconds. */
   readonly replicas: { countMin: number; lagMax: number };
   /** True if writes are refused because fewer replicas are connected than `replicas` requires. */
@@ -521,6 +535,8 @@ export interface ServerContext {
   publishKeyEvents(value: string): void;
   /** DEBUG SET-ACTIVE-EXPIRE. Keys do not expire during CLIENT PAUSE either. */
   setActiveExpiry(on: boolean): void;
+  /** The commands that INFO reports for this node. */
+  readonly commandCount: number;
   /** The changes in `stats` during the last second. */
   readonly rates: Readonly<Record<"commands" | "inputBytes" | "outputBytes", number>>;
 }

@@ -40,6 +40,14 @@ export class DurationHistogram {
     this.total += times;
   }
 
+  /** The calls of `add` that reproduce this histogram. */
+  rows(): [ns: number, times: number][] {
+    const rows: [number, number][] = [];
+    for (let bucket = 0; bucket < bucketCount; bucket++)
+      if (this.counts[bucket] > 0) rows.push([endOf(bucket), this.counts[bucket]]);
+    return rows;
+  }
+
   /** Returns the given percentile of the durations, in ns. */
   at(percent: number): number {
     const wanted = Math.max(1, Math.floor((percent / 100) * this.total + 0.5));

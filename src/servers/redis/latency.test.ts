@@ -30,8 +30,8 @@ test("latency: keeps the longest sample per second, and at most 160 per event", 
   expect(latency.series.get("command")?.samples).toHaveLength(160);
   expect(latency.series.get("command")?.maxMs).toBe(30);
   latency.note("expire-cycle", 10, 0);
-  expect(latency.reset(["nothing", "command"])).toBe(1);
-  expect(latency.reset([])).toBe(1);
+  expect(latency.reset(["nothing", "command"])).toEqual(["command"]);
+  expect(latency.reset([])).toHaveLength(1);
 });
 
 test("latency: every LATENCY subcommand reports a slow command", () => {

@@ -20,6 +20,20 @@ export interface Series {
   maxMs: number;
 }
 
+/** Combines the series of several nodes. Each second keeps its longest sample. */
+export function mergeSeries(all: readonly (readonly [string, Series])[]): Map<string, Series> {
+  const merged = new Map<string, Series>();
+  for (const [event, parts] of Map.groupBy(all, ([name]) => name)) {
+    const sorted = parts
+      .flatMap(([, { samples }]) => samples)
+      .sort((one, other) => one.unixSeconds - other.unixSeconds || one.ms - other.ms);
+    const longest = sorted.filter((one, at) => one.unixSeconds !== sorted[at + 1]?.unixSeconds);
+    const maxMs = Math.max(...parts.map(([, series]) => series.maxMs));
+    merged.set(event, { samples: longest.slice(-samplesMax), maxMs });
+  }
+  return merged;
+}
+
 export class Latency {
   /** `slowlog-log-slower-than`; a negative value disables the log. */
   slowUsec = 10_000;
@@ -54,10 +68,10 @@ export class Latency {
     if (series.samples.length > samplesMax) series.samples.shift();
   }
 
-  /** @returns the number of removed series. */
-  reset(events: readonly string[]): number {
+  /** @returns the events whose series were removed. */
+  reset(events: readonly string[]): string[] {
     const names = events.length === 0 ? [...this.series.keys()] : events;
-    return names.filter((name) => this.series.delete(name)).length;
+    return names.filter((name) => this.series.delete(name));
   }
 
   /** Adds the duration of a command to its histogram. */

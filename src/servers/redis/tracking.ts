@@ -11,6 +11,7 @@ import { shortNameBytesMax } from "../../base/long-names.ts";
 import type { Reply } from "../../resp/reply.ts";
 import type { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
+import { clientWithId } from "./client-ids.ts";
 import { typeOf } from "./client-info.ts";
 import type {
   ClientConnection,
@@ -31,7 +32,7 @@ interface Prefix {
   changed: Map<string, Client | null>;
 }
 
-type Server = Pick<ServerContext, "clients" | "host" | "engine" | "cluster" | "entryOf">;
+type Server = Pick<ServerContext, "clients" | "idBase" | "host" | "engine" | "cluster" | "entryOf">;
 
 const channel = "__redis__:invalidate";
 
@@ -96,7 +97,8 @@ export class ClientTracking implements TrackingTable {
 
   get counts(): TrackingTable["counts"] {
     const { clients, readers, items, prefixes } = this;
-    return { clients: clients.size, keys: readers.size, items, prefixes: prefixes.size };
+    const own = [...clients].filter(({ relayed }) => !relayed);
+    return { clients: own.length, keys: readers.size, items, prefixes: prefixes.size };
   }
 
   /** Replaces the client's mode. */
@@ -340,7 +342,7 @@ export class ClientTracking implements TrackingTable {
     }
     const tracking = client.session.tracking as Tracking;
     const isRedirected = tracking.redirect !== 0;
-    const target = isRedirected ? this.server.clients.get(tracking.redirect) : client;
+    const target = isRedirected ? clientWithId(this.server, tracking.redirect) : client;
     if (target === undefined || (isRedirected && target.ending)) {
       tracking.isBroken = true;
       this.reportBrokenRedirect(client, tracking.redirect);

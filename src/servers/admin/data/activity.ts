@@ -29,7 +29,7 @@ export function listClients(
     // Libraries add the names of their users in parentheses.
     const library = `${showsNames ? libName : libName.split("(", 1)[0]} ${libVersion}`.trim();
     return {
-      id: BigInt(client.id),
+      id: BigInt(client.clientId),
       address: client.address,
       user: bytesOf(user.name.slice(0, textBytesMax)),
       name: bytesOf(showsNames ? name.slice(0, textBytesMax) : ""),
@@ -51,7 +51,7 @@ export function listClients(
 
 export function endClient(server: RedisServer, actor: Actor, request: proto.EndClientRequest) {
   admit(server.users, actor, "client|kill");
-  const client = server.clients.get(Number(request.id));
+  const client = server.clients.values().find(({ clientId }) => clientId === Number(request.id));
   if (client?.address !== request.address) return { ended: false };
   client.kill();
   return { ended: true };

@@ -32,6 +32,7 @@ const changesBytesMax = 1 << 20;
 
 class IncomingRelay implements Transport, StreamEvents {
   readonly relayed = true;
+  readonly origin: RelayedSession["origin"];
   readonly address: string;
   readonly localAddress: string;
   readonly unix = false;
@@ -60,6 +61,7 @@ class IncomingRelay implements Transport, StreamEvents {
   constructor(server: RedisServer, session: RelayedSession, stream: PeerStream) {
     this.server = server;
     this.stream = stream;
+    this.origin = session.origin;
     this.address = session.address;
     this.localAddress = session.localAddress;
     this.canDrain = session.canDrain === true;

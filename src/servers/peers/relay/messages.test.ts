@@ -16,7 +16,9 @@ test("relay messages: a session is refused if any field is missing or has anothe
       tracking: { ...tracking, [name]: value },
     })),
   ]);
-  for (const one of [null, ...wrong])
+  const origins = [null, 1, { nodeId: "n" }, { id: 1 }, { nodeId: "n", id: 2 ** 53 }];
+  const optional = [{ ...whole, noTouch: 1 }, ...origins.map((origin) => ({ ...whole, origin }))];
+  for (const one of [null, ...wrong, ...optional])
     expect(() => decodeSession(json(one)), JSON.stringify(one)).toThrow("PEER_REFUSED");
 });
 

@@ -64,7 +64,11 @@ function isTracking(tracking: TrackedReads | undefined): boolean {
 export function decodeSession(json: Buffer): RelayedSession {
   const session: RelayedSession = JSON.parse(json.toString()) ?? {};
   const { user, address, localAddress, name, db, protocol, tracking } = session;
+  const { origin = { nodeId: "", id: 0 }, noTouch = false } = session;
   const isValid =
+    typeof origin?.nodeId === "string" &&
+    Number.isSafeInteger(origin.id) &&
+    typeof noTouch === "boolean" &&
     isTexts([user, address, localAddress, name]) &&
     isDatabase(db) &&
     (protocol === 2 || protocol === 3) &&

@@ -8,6 +8,7 @@ import type { ClusterView } from "../../../replica/api/peer-api.ts";
 import type { Member } from "../../../storage/log/cluster-log.ts";
 import type { ClusterAccess } from "../../redis/cluster-api.ts";
 import { FakeServer } from "../../redis/testing/fake.ts";
+import { OtherNodeCalls } from "../other-nodes.ts";
 import { relayService } from "../relay/incoming.ts";
 import { OutgoingRelay, type RelayNetwork } from "../relay/outgoing.ts";
 import { PeerStream, type StreamLink } from "../stream.ts";
@@ -93,6 +94,8 @@ export class RelayPair {
   /** Frames that are in flight, in both directions. */
   private readonly frames: (() => void)[] = [];
 
+  /** Runs before each call between the nodes, which it can delay or fail. */
+  beforeCall: () => unknown = () => {};
   reportSubscriptions: (node: 0 | 1) => unknown = () => {};
 
   constructor() {
@@ -124,6 +127,14 @@ export class RelayPair {
         return relay;
       },
       reportSubscriptions: async () => this.reportSubscriptions(node),
+      otherNodes: new OtherNodeCalls(view, {
+        atNode: async (_, call, ...[request]) => {
+          await this.beforeCall();
+          const { redis } = node === 0 ? this.follower : this.leader;
+          return call.run(redis as never, request as never, new AbortController().signal);
+        },
+      }),
+      monitorOthers: unused,
       publish: () => {},
       publishBeyond: unused,
       appliedBy: () => 0,

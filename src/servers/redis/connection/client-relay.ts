@@ -9,14 +9,16 @@
  * See docs/decisions/0420-planned-operations.md.
  * @module
  */
+
 import { isStrongroomError, type StrongroomError } from "../../../base/errors.ts";
 import { RequestWriter } from "../../../resp/requests.ts";
 import type { Args } from "../../../state/commands/args.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
+import { originOf } from "../client-ids.ts";
 import type { Relay, RelayEvents, RelayedSession } from "../cluster-api.ts";
 import type { ConnectionServer, PauseReason } from "../connection-api.ts";
 import type { ClientConnection, TableEntry, Transaction } from "../context.ts";
-import { showCommand } from "../monitor/monitor.ts";
+import { showRelayed } from "../monitor/monitor.ts";
 import { mayBlock, specFor } from "./command-checks.ts";
 import { loseWatches } from "./lost-watches.ts";
 import { QueuedReplies } from "./queued-replies.ts";
@@ -39,6 +41,7 @@ const leaderCommands = new Set([
   "migrate",
   "unwatch",
   "wait",
+  "waitaof",
   "watch",
 ]);
 
@@ -141,7 +144,9 @@ export class ClientRelay implements RelayEvents {
       ignoresOwn: tracking.ignoresOwn,
       caching: tracking.caching,
     };
-    return { user: user.name, address, localAddress, name, db, protocol, tracking: tracked };
+    const client = { origin: originOf(this.server, this.client), address, localAddress, name };
+    const { noTouch } = session;
+    return { ...client, user: user.name, db, protocol, noTouch, tracking: tracked };
   }
 
   /** Tells the leader about session changes made by local commands such as SELECT. */
@@ -168,7 +173,9 @@ export class ClientRelay implements RelayEvents {
       // Every further attempt would fail immediately.
       if (!this.server.relays || !this.server.clients.has(this.client.id)) return;
     }
-    this.update();
+    this.flush();
+    this.known = this.present;
+    this.relay?.update(this.known);
     this.begin();
     // The leader responds even to an empty message.
     this.relay?.send(Buffer.alloc(0));
@@ -197,7 +204,7 @@ export class ClientRelay implements RelayEvents {
     else if (entry.name === "watch") this.watches = true;
     else if (entry.name === "unwatch") this.watches = false;
     this.begin();
-    showCommand(this.server, client, entry, args);
+    showRelayed(this.server, client, entry, args);
     // As on the leader, the socket keeps reading, so that it notices when the client disconnects.
     if (mayBlock(entry, args)) client.pause("blocked");
     this.add(args);

@@ -149,6 +149,14 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
     showExec(this.server, this);
   }
 
+  get clientId(): number {
+    return this.transport.origin?.id ?? this.server.idBase + this.id;
+  }
+
+  get awaitsElement(): boolean {
+    return this.wait.kind === "blocked" && !this.idle;
+  }
+
   get address(): string {
     return this.transport.address;
   }

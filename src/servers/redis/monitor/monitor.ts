@@ -3,10 +3,12 @@
  * when it is applied, not when it arrives. Passwords and administrative commands are not shown.
  * @module
  */
+
 import { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
-import type { ClientConnection, ServerContext, TableEntry } from "../context.ts";
+import type { ClientConnection, MonitorFeed, ServerContext, TableEntry } from "../context.ts";
 import { deliverTo } from "../delivery.ts";
+import { actsAsOne } from "../group-calls.ts";
 import { nameWords } from "./name-words.ts";
 import { isSecret, redacted } from "./redaction.ts";
 
@@ -79,6 +81,8 @@ export function showCommand(
   db = client.session.db,
 ): void {
   if (server.monitors.size === 0) return;
+  // The leader shows the whole transaction.
+  if (entry.name === "multi" && server.relays && actsAsOne(server)) return;
   const from = client.transport.unix ? `unix:${client.transport.localAddress}` : client.address;
   const line = monitorLine(server, `${db} ${from}`, entry, args);
   if (line === null) return;
@@ -87,6 +91,25 @@ export function showCommand(
     if (monitor === client) server.engine.afterTransaction(() => send(server, monitor, line));
     else send(server, monitor, line);
   }
+}
+
+/** Shows a command that is sent to the leader, unless the leader's own line will arrive here. */
+export function showRelayed(
+  server: ServerContext,
+  client: ClientConnection,
+  entry: TableEntry,
+  args: Args,
+): void {
+  if (server.monitors.size > 0 && !actsAsOne(server)) showCommand(server, client, entry, args);
+}
+
+export function monitoringClients({ monitors }: ServerContext): ClientConnection[] {
+  return [...monitors].filter((monitor) => typeof monitor !== "function");
+}
+
+export function showOfOtherNode(server: ServerContext, lines: readonly string[]): void {
+  for (const monitor of monitoringClients(server))
+    for (const line of lines) send(server, monitor, line);
 }
 
 /** Shows a write that is being applied. */
@@ -117,7 +140,15 @@ export function showExec(server: ServerContext, client: ClientConnection): void 
   showCommand(server, client, server.table.byName("exec") as TableEntry, args);
 }
 
-function send({ engine }: ServerContext, monitor: ClientConnection, line: string): void {
+function send(
+  { engine }: ServerContext,
+  monitor: ClientConnection | MonitorFeed,
+  line: string,
+): void {
+  if (typeof monitor === "function") {
+    monitor(line);
+    return;
+  }
   deliverTo(engine, monitor, "monitor", () => {
     monitor.reply.simple(line);
     monitor.wake();

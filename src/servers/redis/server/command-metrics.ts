@@ -7,7 +7,7 @@ import type { CommandMetrics } from "../../../replica/metrics.ts";
 import type { RedisServer } from "./server.ts";
 
 export function commandMetrics(server: RedisServer): CommandMetrics {
-  const { stats, clients, table } = server;
+  const { stats, clients, copies, table } = server;
   const commands = table.all.map(({ name, stats: { calls, failed, rejected } }) => ({
     name,
     calls,
@@ -15,7 +15,7 @@ export function commandMetrics(server: RedisServer): CommandMetrics {
     rejected,
   }));
   return {
-    connections: clients.size,
+    connections: clients.size - copies.size,
     resets: server.statResets,
     connectionsTotal: stats.connections,
     rejectedTotal: stats.rejected,

@@ -1,6 +1,6 @@
 /**
  * Implements the `timeout` setting. A client that waits for a reply, or slowly reads a long one, is
- * not idle.
+ * not idle. Only its own node sees all of its commands, so the leader's copy has no timeout.
  * @module
  */
 import type { Connection } from "../connection/connection.ts";
@@ -17,7 +17,7 @@ export class IdleTimeout {
         this.sentMarks.set(client, sentMark);
         client.activeMs = nowMs;
       }
-      if (client.awaitsServer || client.listens) continue;
+      if (client.relayed || client.awaitsServer || client.listens) continue;
       if (client.activeMs < nowMs - idleMsMax) client.kill();
     }
   }

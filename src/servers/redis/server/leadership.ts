@@ -92,11 +92,11 @@ export function addRelayed(
 export function applySession(
   { users, tracking: table }: SessionServer,
   connection: Connection,
-  { name, db, protocol, user, tracking }: RelayedSession,
+  { name, db, protocol, user, tracking, noTouch = false }: RelayedSession,
 ): void {
   // This node may already know that the user was deleted, in which case nothing is allowed.
   const known = users.get(user) ?? new User(user);
-  Object.assign(connection.session, { name, db, user: known, authenticated: true });
+  Object.assign(connection.session, { name, db, noTouch, user: known, authenticated: true });
   connection.protocol = protocol;
   // The client's own node redirects the messages.
   if (tracking !== null) table.enable(connection, { ...tracking, redirect: 0, isBroken: false });

@@ -25,6 +25,7 @@ import type { AclFile } from "../acl-file.ts";
 import { AclLog, noRefusals } from "../acl-log.ts";
 import { ClientAudit, type PendingAudit } from "../audit.ts";
 import { ClientEviction } from "../client-eviction.ts";
+import { idBaseOf } from "../client-ids.ts";
 import type { ClusterAccess } from "../cluster-api.ts";
 import { serverCommands } from "../commands/index.ts";
 import { sentinelPortCommands } from "../commands/sentinel-port.ts";
@@ -38,6 +39,7 @@ import type {
   ClientConnection,
   CommandTable,
   ConfigParameters,
+  MonitorFeed,
   ServerContext,
   ServerStats,
   SlowEntry,
@@ -45,6 +47,7 @@ import type {
   Transaction,
 } from "../context.ts";
 import type { Engine, EngineObserver } from "../engine-api.ts";
+import { actsAsOne, entryIds } from "../group-calls.ts";
 import type { Host } from "../host.ts";
 import { Latency } from "../latency.ts";
 import { showCommand } from "../monitor/monitor.ts";
@@ -91,6 +94,8 @@ export class RedisServer implements ConnectionServer {
   readonly host: Host;
   readonly table: CommandTable;
   readonly clients = new Map<number, Connection>();
+  readonly copies = new Set<Connection>();
+  readonly idBase: number;
   readonly limits = defaultRespLimits();
   readonly outputLimits = new OutputLimits();
   readonly totalOutput: TotalOutput;
@@ -122,14 +127,14 @@ export class RedisServer implements ConnectionServer {
   readonly audit: ClientAudit;
   readonly pubsub: PubSubChannels;
   readonly masterNames = new SentinelNames();
-  readonly monitors = new Set<ClientConnection>();
+  readonly monitors = new Set<ClientConnection | MonitorFeed>();
   readonly pause: ClientPause;
   readonly runId: string;
   readonly startMs: number;
   nowMs: number;
   readonly users: UserDirectory;
   readonly tracking: ClientTracking;
-  readonly aclLog = new AclLog();
+  readonly aclLog = new AclLog(entryIds(this));
   readonly aclFile: AclFile | null;
   readonly replicas = { countMin: 0, lagMax: 10 };
   readonly rates = { commands: 0, inputBytes: 0, outputBytes: 0 };
@@ -151,7 +156,7 @@ export class RedisServer implements ConnectionServer {
   private readonly observers = new Map<string, () => void>();
   private readonly idleTimeout = new IdleTimeout();
   private lastId = 0;
-  private slowId = 0;
+  private readonly nextSlowId = entryIds(this);
   /** Values of `stats` at the last sample. */
   private readonly sampled = { commands: 0, inputBytes: 0, outputBytes: 0 };
   private stopTimer: () => void = () => {};
@@ -174,6 +179,7 @@ export class RedisServer implements ConnectionServer {
     const isSentinel = this.dataServer !== null;
     this.prefetch = new PipelinePrefetch(this);
     this.host = options.host;
+    this.idBase = isSentinel ? 0 : idBaseOf(this);
     this.readLatency = new ReadLatency(options.host.clock);
     this.pubsub = new PubSubChannels(this);
     const { totalMemoryBytes } = options.host.processStats();
@@ -245,6 +251,7 @@ export class RedisServer implements ConnectionServer {
   add(transport: Transport): Connection {
     const connection = new Connection(this, transport, ++this.lastId, this.buffers);
     this.clients.set(connection.id, connection);
+    if (connection.relayed) this.copies.add(connection);
     return connection;
   }
 
@@ -254,7 +261,8 @@ export class RedisServer implements ConnectionServer {
   }
 
   get isFull(): boolean {
-    return this.clients.size + this.handshakes >= Number(this.settings.get("maxclients"));
+    const sockets = this.clients.size - this.copies.size + this.handshakes;
+    return sockets >= Number(this.settings.get("maxclients"));
   }
 
   /** Counts a socket that was closed before it became a connection. */
@@ -313,9 +321,12 @@ export class RedisServer implements ConnectionServer {
     this.latency.resetHistograms();
     for (const { stats } of this.table.all)
       stats.calls = stats.runs = stats.usec = stats.rejected = stats.failed = 0;
-    // As in Redis, the running command counts after the reset.
-    const running = this.table.byName("config|resetstat");
-    if (running !== null) running.stats.calls++;
+  }
+
+  /** In a sum over the group, a relayed command must count only on the node that has run it. */
+  get commandCount(): number {
+    if (!actsAsOne(this)) return this.stats.commands;
+    return this.table.all.reduce((sum, { stats }) => sum + stats.calls + stats.rejected, 0);
   }
 
   resumeAtTickEnd(connection: ParkedConnection): void {
@@ -382,6 +393,7 @@ export class RedisServer implements ConnectionServer {
 
   forget(connection: Connection): void {
     this.clients.delete(connection.id);
+    this.copies.delete(connection);
     this.pubsub.dropAll(connection);
     if (this.monitors.delete(connection)) this.updateProbe();
     connection.session.replica?.gone();
@@ -509,7 +521,7 @@ export class RedisServer implements ConnectionServer {
     if (latency.thresholdMs > 0 && !entry.flags.has("skip_slowlog"))
       latency.note(entry.flags.has("fast") ? "fast-command" : "command", ms, this.nowMs);
     if (latency.slowUsec < 0 || usec < latency.slowUsec) return;
-    noteSlow(this, { id: this.slowId++, client, entry, args: args(), usec });
+    noteSlow(this, { id: this.nextSlowId(), client, entry, args: args(), usec });
   }
 
   updateProbe(): void {
@@ -523,9 +535,10 @@ export class RedisServer implements ConnectionServer {
   /** Runs once per second: updates the rates and closes idle or slow clients. */
   private sample(): void {
     this.stopTimer = this.host.later(sampleMs, () => {
+      const totals = { ...this.stats, commands: this.commandCount };
       for (const name of ["commands", "inputBytes", "outputBytes"] as const) {
-        this.rates[name] = this.stats[name] - this.sampled[name];
-        this.sampled[name] = this.stats[name];
+        this.rates[name] = Math.max(0, totals[name] - this.sampled[name]);
+        this.sampled[name] = totals[name];
       }
       this.endIdle();
       for (const client of [...this.clients.values()]) client.output.enforceLimit();

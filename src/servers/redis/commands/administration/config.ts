@@ -12,6 +12,7 @@ import { awaitFollowers, identityName, isOfGroup, setForGroup } from "../../conf
 import { canonical, sharedKind } from "../../config/parameters.ts";
 import { atStart } from "../../config/settings.ts";
 import type { Call, SettingChange } from "../../context.ts";
+import { actsAsOne, changeAll, changeOthers, defineGroupCall, okAfter } from "../../group-calls.ts";
 import { serverBudget } from "../budget.ts";
 import { adminFlags, bulkLatin1, command, container, forAllNodes } from "../define.ts";
 
@@ -83,6 +84,36 @@ function changesOf({ server, args }: Call): SettingChange[] {
   return changes;
 }
 
+/**
+ * Parameters about connections and their statistics. They are not stored for the group, because a
+ * restart must remain able to undo a limit that locks out all clients.
+ */
+const connectionNames = new Set([
+  "acllog-max-len",
+  "client-output-buffer-limit",
+  "client-query-buffer-limit",
+  "latency-monitor-threshold",
+  "latency-tracking",
+  "latency-tracking-info-percentiles",
+  "maxclients",
+  "slowlog-log-slower-than",
+  "slowlog-max-len",
+  "tcp-keepalive",
+  "timeout",
+  "tracking-table-max-keys",
+]);
+
+const isForAllNodes = ({ server }: Call, { name }: SettingChange): boolean =>
+  actsAsOne(server) && connectionNames.has(canonical(name));
+
+export const configSetCall = defineGroupCall("config-set", ({ settings }, all: SettingChange[]) => {
+  for (const { name, value } of all) {
+    const why = connectionNames.has(canonical(name)) ? settings.set(name, value) : "unknown name";
+    if (why !== null) throw new StrongroomError("ADMIN_REQUEST_INVALID", why);
+    settings.rewriter.touch(canonical(name));
+  }
+});
+
 const isShared = (name: string): boolean => sharedKind(name) !== undefined;
 
 /** @throws CommandError for an invalid value for a parameter that all replicas share. */
@@ -102,7 +133,10 @@ function setAll(call: Call, all: readonly SettingChange[]): Promise<void> | null
   const shared = all.filter(({ name }) => isShared(name));
   checkShared(shared);
   const ofGroup = all.filter(({ name }) => isOfGroup(call.server, name));
-  const own = all.find((change) => !shared.includes(change) && !ofGroup.includes(change));
+  const own = all.find(
+    (change) =>
+      !shared.includes(change) && !ofGroup.includes(change) && !isForAllNodes(call, change),
+  );
   if (own !== undefined && call.client.relayed)
     throw failed(own.name, "it applies to only one node, so set it in a separate command");
   // It has its own write, which may be refused after the other parameters have been stored.
@@ -177,13 +211,25 @@ export const configSet = command({
   run(call) {
     const all = changesOf(call);
     const pending = setAll(call, all);
-    const done = (): void => {
+    const done = (): Promise<void> | void => {
       for (const { name } of all) call.server.settings.rewriter.touch(canonical(name));
       call.audit?.about([{ detail: describeChanges(call.server, all) }]);
-      call.reply.ok();
+      const repeated = all.filter((change) => isForAllNodes(call, change));
+      return okAfter(
+        call,
+        repeated.length > 0 ? changeOthers(call, configSetCall, repeated) : null,
+      );
     };
     return pending === null ? done() : pending.then(done);
   },
+});
+
+export const resetStatsCall = defineGroupCall("resetstat", (server, _: null) =>
+  server.resetStats(),
+);
+
+export const rewriteCall = defineGroupCall("rewrite", async ({ settings }, _: null) => {
+  if (settings.filePath !== "") await settings.rewriter.rewrite();
 });
 
 const resetstat = command({
@@ -194,9 +240,11 @@ const resetstat = command({
   since,
   summary: "Resets the INFO counters",
   audited: () => null,
-  run: ({ server, reply }) => {
-    server.resetStats();
-    reply.ok();
+  run: (call) => {
+    const pending = changeAll(call, resetStatsCall);
+    // As in Redis, the running command counts after the reset.
+    call.server.table.byName("config|resetstat")!.stats.calls++;
+    return pending;
   },
 });
 
@@ -209,9 +257,9 @@ const rewrite = command({
   summary: "Writes the changed parameters to the configuration file",
   audited: () => null,
   answersLater: (_args, server) => server.settings.filePath !== "",
-  run: ({ server, reply }) =>
-    server.settings.rewriter.rewrite().then(
-      () => reply.ok(),
+  run: (call) =>
+    call.server.settings.rewriter.rewrite().then(
+      () => okAfter(call, changeOthers(call, rewriteCall, null)),
       (error) => {
         if (!(error instanceof StrongroomError)) throw error;
         throw new CommandError(

@@ -57,7 +57,7 @@ function about({ reply, client, server }: Call): void {
   reply.bulkText("proto");
   reply.integer(client.protocol);
   reply.bulkText("id");
-  reply.integer(client.id);
+  reply.integer(client.clientId);
   reply.bulkText("mode");
   if (isSentinel) reply.bulkText("sentinel");
   else {

@@ -3,8 +3,11 @@
  * "default", "all" and "everything", it shows the same sections as Redis 7.0.
  * @module
  */
+
 import type { Call } from "../../context.ts";
+import { actsAsOne } from "../../group-calls.ts";
 import { always, command } from "../define.ts";
+import { type Figures, figuresOfGroup, groupSections } from "./info/group.ts";
 import { sections } from "./info/sections.ts";
 
 function selected(args: Call["args"], all: typeof sections): typeof sections {
@@ -16,15 +19,23 @@ function selected(args: Call["args"], all: typeof sections): typeof sections {
   );
 }
 
-/** Replies with the sections in `all` that the arguments select. */
-export function writeSections({ server, args, reply }: Call, all: typeof sections): void {
-  const text = selected(args, all)
-    .map(({ name, fields }) => {
-      const lines = fields(server).map(([field, value]) => `${field}:${value}\r\n`);
+function figuresOf({ server, args }: Call, all: typeof sections): Figures {
+  return Object.fromEntries(selected(args, all).map(({ name, fields }) => [name, fields(server)]));
+}
+
+function writeFigures({ reply }: Call, figures: Figures): void {
+  const text = Object.entries(figures)
+    .map(([name, fields]) => {
+      const lines = fields.map(([field, value]) => `${field}:${value}\r\n`);
       return `# ${name}\r\n${lines.join("")}`;
     })
     .join("\r\n");
   reply.verbatim("txt", text);
+}
+
+/** Replies with the sections in `all` that the arguments select. */
+export function writeSections(call: Call, all: typeof sections): void {
+  writeFigures(call, figuresOf(call, all));
 }
 
 export const info = command({
@@ -33,8 +44,13 @@ export const info = command({
   arity: -1,
   flags: always,
   since: "1.0.0",
-  summary: "Reports the state and the counters of this node, by section",
+  summary: "Reports the state and the counters of the server, by section",
   arguments: "section?*",
   countsKeys: (args) => selected(args, sections).some(({ name }) => name === "Keyspace"),
-  run: (call) => writeSections(call, sections),
+  run: (call) => {
+    const own = figuresOf(call, sections);
+    const isOfGroup = actsAsOne(call.server) && groupSections.some((name) => name in own);
+    if (!isOfGroup || call.isQueued) return writeFigures(call, own);
+    return figuresOfGroup(call.server, own).then((all) => writeFigures(call, all));
+  },
 });

@@ -5,9 +5,12 @@
  * https://redis.io/docs/latest/operate/oss_and_stack/management/optimization/latency-monitor/
  * @module
  */
+
 import { CommandError } from "../../../../state/keyspace/errors.ts";
 import type { Call, ServerCommand, ServerContext, TableEntry } from "../../context.ts";
-import type { Series } from "../../latency.ts";
+import { DurationHistogram } from "../../duration-histogram.ts";
+import { changeOthers, defineGroupCall, withReports, wordsOf } from "../../group-calls.ts";
+import { mergeSeries, type Series } from "../../latency.ts";
 import { sparkline } from "../../monitor/sparkline.ts";
 import { adminFlags, command, container } from "../define.ts";
 import { diagnosis } from "./latency/doctor.ts";
@@ -37,9 +40,27 @@ function ago(seconds: number): string {
   return seconds < 86_400 ? `${Math.floor(seconds / 3600)}h` : `${Math.floor(seconds / 86_400)}d`;
 }
 
-function graph({ server, args, reply }: Call): void {
-  const event = args.text(0);
-  const series = server.latency.series.get(event);
+export const spikesCall = defineGroupCall("spikes", ({ latency }, _: null) => [...latency.series]);
+
+type Spikes = Map<string, Series>;
+
+/** @param write - Gets the first argument as `event`. */
+function withSpikes(write: (call: Call, spikes: Spikes, event: string) => void) {
+  return (call: Call): Promise<void> | void => {
+    const [event = ""] = wordsOf(call.args);
+    return withReports(call, spikesCall, null, (all) =>
+      write(call, mergeSeries(all.flat()), event),
+    );
+  };
+}
+
+function doctor({ server, reply }: Call, series: Spikes): void {
+  const { thresholdMs } = server.latency;
+  reply.verbatim("txt", diagnosis({ series, thresholdMs }, server.nowMs));
+}
+
+function graph({ server, reply }: Call, spikes: Spikes, event: string): void {
+  const series = spikes.get(event);
   if (series === undefined) throw new CommandError(`ERR No samples available for event '${event}'`);
   const { samples, maxMs } = series;
   const now = Math.floor(server.nowMs / 1000);
@@ -54,8 +75,8 @@ function graph({ server, args, reply }: Call): void {
   reply.verbatim("txt", `${head}${"-".repeat(columns)}\n${sparkline(points)}`);
 }
 
-function history({ server, args, reply }: Call): void {
-  const samples = server.latency.series.get(args.text(0))?.samples ?? [];
+function history({ reply }: Call, spikes: Spikes, event: string): void {
+  const samples = spikes.get(event)?.samples ?? [];
   reply.array(samples.length);
   for (const { unixSeconds, ms } of samples) {
     reply.array(2);
@@ -64,10 +85,9 @@ function history({ server, args, reply }: Call): void {
   }
 }
 
-function latest({ server, reply }: Call): void {
-  const all = [...server.latency.series] as [string, Series][];
-  reply.array(all.length);
-  for (const [event, { samples, maxMs }] of all) {
+function latest({ reply }: Call, spikes: Spikes): void {
+  reply.array(spikes.size);
+  for (const [event, { samples, maxMs }] of spikes) {
     const last = samples.at(-1);
     reply.array(4);
     reply.bulkText(event);
@@ -86,16 +106,27 @@ function wanted({ table }: ServerContext, names: readonly string[]): readonly Ta
   });
 }
 
-function histogram({ server, args, reply }: Call): void {
-  const names = Array.from({ length: args.count }, (_, i) => args.text(i));
-  const found = wanted(server, names).flatMap((entry) => {
-    const histogram = server.latency.histogramOf(entry);
-    return histogram === null ? [] : [{ entry, histogram }];
-  });
-  reply.map(found.length);
-  for (const { entry, histogram } of found) {
+export const histogramsCall = defineGroupCall("histograms", (server, names: readonly string[]) =>
+  [...new Set(wanted(server, names))].flatMap((entry) => {
+    const rows = server.latency.histogramOf(entry)?.rows();
+    return rows === undefined ? [] : [{ name: entry.name, rows }];
+  }),
+);
+
+function histogram(call: Call): Promise<void> | void {
+  return withReports(call, histogramsCall, wordsOf(call.args), (all) =>
+    writeHistograms(call, all.flat()),
+  );
+}
+
+function writeHistograms({ reply }: Call, all: ReturnType<typeof histogramsCall.here>): void {
+  const byCommand = Map.groupBy(all, ({ name }) => name);
+  reply.map(byCommand.size);
+  for (const [name, parts] of byCommand) {
+    const histogram = new DurationHistogram();
+    for (const [ns, times] of parts.flatMap((part) => part.rows)) histogram.add(ns, times);
     const rows = histogram.steps();
-    reply.bulkText(entry.name);
+    reply.bulkText(name);
     reply.map(2);
     reply.bulkText("calls");
     reply.integer(histogram.total);
@@ -108,8 +139,16 @@ function histogram({ server, args, reply }: Call): void {
   }
 }
 
-function reset({ server, args, reply }: Call): void {
-  reply.integer(server.latency.reset(Array.from({ length: args.count }, (_, i) => args.text(i))));
+export const latencyResetCall = defineGroupCall("latency-reset", ({ latency }, events: string[]) =>
+  latency.reset(events),
+);
+
+function reset(call: Call): Promise<void> | void {
+  const events = wordsOf(call.args);
+  const own = latencyResetCall.here(call.server, events);
+  const answer = (others: string[][]): void =>
+    call.reply.integer(new Set(own.concat(...others)).size);
+  return changeOthers(call, latencyResetCall, events)?.then(answer) ?? answer([]);
 }
 
 export const latency = container({
@@ -118,17 +157,17 @@ export const latency = container({
   since: "2.8.13",
   summary: "Reports slow events and the durations of commands",
   subcommands: [
-    sub("doctor", 2, "Explains the recorded spikes and gives advice", ({ server, reply }) =>
-      reply.verbatim("txt", diagnosis(server.latency, server.nowMs)),
-    ),
-    sub("graph", 3, "Draws the spikes of one event as text", graph, { arguments: "event" }),
+    sub("doctor", 2, "Explains the recorded spikes and gives advice", withSpikes(doctor)),
+    sub("graph", 3, "Draws the spikes of one event as text", withSpikes(graph), {
+      arguments: "event",
+    }),
     sub("histogram", -2, "Counts the calls of commands by their duration", histogram, {
       since: "7.0.0",
       complexity: "O(1) per command",
       arguments: "command?*",
     }),
-    sub("history", 3, "Lists the spikes of one event", history, { arguments: "event" }),
-    sub("latest", 2, "Shows the newest and the highest spike of each event", latest),
+    sub("history", 3, "Lists the spikes of one event", withSpikes(history), { arguments: "event" }),
+    sub("latest", 2, "Shows the newest and the highest spike of each event", withSpikes(latest)),
     sub("reset", -2, "Clears the spikes of some or all events", reset, {
       arguments: "event?*",
       tips: ["request_policy:all_nodes", "response_policy:agg_sum"],

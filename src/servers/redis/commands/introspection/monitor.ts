@@ -3,6 +3,7 @@
  * RESET.
  * @module
  */
+import { actsAsOne } from "../../group-calls.ts";
 import { adminFlags, command } from "../define.ts";
 
 export const monitor = command({
@@ -17,8 +18,12 @@ export const monitor = command({
     // Redis does not reply to a repeated MONITOR.
     if (client.session.monitor) return;
     client.session.monitor = true;
-    server.monitors.add(client);
-    server.updateProbe();
-    reply.ok();
+    const begin = (): void => {
+      if (client.closed) return;
+      server.monitors.add(client);
+      server.updateProbe();
+      reply.ok();
+    };
+    return actsAsOne(server) ? server.cluster!.monitorOthers().then(begin) : begin();
   },
 });

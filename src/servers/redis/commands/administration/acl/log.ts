@@ -2,12 +2,20 @@
  * ACL LOG [count | RESET]. The commands and logins that were refused, newest first.
  * @module
  */
+
 import { subcommandSyntax } from "../../../../../state/commands/container.ts";
-import type { AclLogEntry } from "../../../acl-log.ts";
+import { type AclLogEntry, mergeLogs } from "../../../acl-log.ts";
 import type { Call } from "../../../context.ts";
+import { changeAll, defineGroupCall, withReports } from "../../../group-calls.ts";
 import { adminFlags, bulkLatin1, command } from "../../define.ts";
 
 const shownDefault = 10;
+
+export const aclLogCall = defineGroupCall("acl-log", ({ aclLog }, _: null) => aclLog.entries);
+
+export const aclLogResetCall = defineGroupCall("acl-log-reset", ({ aclLog }, _: null) => {
+  aclLog.entries = [];
+});
 
 function writeEntry(call: Call, entry: AclLogEntry): void {
   const { reply, server } = call;
@@ -43,14 +51,13 @@ export const log = command({
     const { server, args, reply } = call;
     const { aclLog } = server;
     if (args.count > 1) throw subcommandSyntax("acl", "log");
-    if (args.count === 1 && args.is(0, "reset")) {
-      aclLog.entries = [];
-      reply.ok();
-      return;
-    }
+    if (args.count === 1 && args.is(0, "reset")) return changeAll(call, aclLogResetCall);
     const count = args.count === 0 ? shownDefault : Math.max(args.long(0), 0);
-    const entries = aclLog.entries.slice(0, count);
-    reply.array(entries.length);
-    for (const entry of entries) writeEntry(call, entry);
+    return withReports(call, aclLogCall, null, (logs) => {
+      const all = logs.length === 1 ? logs[0] : mergeLogs(logs).slice(0, aclLog.lengthMax);
+      const entries = all.slice(0, count);
+      reply.array(entries.length);
+      for (const entry of entries) writeEntry(call, entry);
+    });
   },
 });

@@ -6,12 +6,12 @@
 import { parseInt64 } from "../../../../../state/commands/args.ts";
 import { syntaxError } from "../../../../../state/commands/errors.ts";
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
-import { flagsOf, secondsSince, typeOf } from "../../../client-info.ts";
-import type { Call, ClientConnection } from "../../../context.ts";
+import { type Asker, flagsOf, secondsSince, typeOf } from "../../../client-info.ts";
+import type { ClientConnection } from "../../../context.ts";
 
 type Filter = (client: ClientConnection) => boolean;
 /** @param at - Index of the filter's value. @throws CommandError */
-type Parser = (call: Call, at: number) => Filter;
+type Parser = (call: Asker, at: number) => Filter;
 
 /** Bounds the work for each connection. */
 const filtersMax = 1000;
@@ -33,7 +33,7 @@ const atLeast =
 
 /** Every letter of the value must occur in the connection's field. */
 const letters =
-  (name: string, known: RegExp, of: (call: Call, client: ClientConnection) => string): Parser =>
+  (name: string, known: RegExp, of: (call: Asker, client: ClientConnection) => string): Parser =>
   (call, at) => {
     const given = call.args.beginning(at, 128);
     if (!known.test(given))
@@ -54,9 +54,11 @@ const negatable: Readonly<Record<string, Parser>> = {
     if (type === undefined) throw new CommandError(`ERR Unknown client type '${args.text(at)}'`);
     return (client) => typeOf(client) === type;
   },
-  user({ args, server }, at) {
+  user({ args, server, client: asker }, at) {
     const name = args.text(at);
-    if (server.users.get(name) === undefined) throw new CommandError(`ERR No such user '${name}'`);
+    // The node that has received the command may know a user before this one does.
+    if (asker !== null && server.users.get(name) === undefined)
+      throw new CommandError(`ERR No such user '${name}'`);
     return (client) => client.session.user.name === name;
   },
   db({ args, server }, at) {
@@ -93,7 +95,7 @@ function not(filter: Filter): Filter {
 }
 
 /** Parses one or more ids, starting at argument `first`. @throws CommandError */
-function idsAt({ args }: Call, first: number): number[] {
+function idsAt({ args }: Asker, first: number): number[] {
   const ids: number[] = [];
   for (let at = first; at < args.count; at++) {
     const id = parseInt64(args.buffer, args.start(at), args.end(at));
@@ -104,30 +106,41 @@ function idsAt({ args }: Call, first: number): number[] {
   return ids;
 }
 
+/** The filters about properties that the leader's copy of a client has too. */
+const copiedProperties = /^(not-)?(id|addr|laddr|ip|user|name|skipme)$/;
+
+export interface Selection {
+  /** Disregards SKIPME. */
+  readonly fits: Filter;
+  readonly skipsMe: boolean;
+  /** True if `fits` is also reliable for the copy of a relayed client. */
+  readonly fitsCopies: boolean;
+}
+
 /**
- * The connections that match the arguments.
- * @param skipsMe - The default value of SKIPME.
+ * @param skipsByDefault - The default value of SKIPME.
  * @throws CommandError
  */
-export function filteredClients(call: Call, skipsMe: boolean): ClientConnection[] {
-  const { args, server } = call;
+export function parseFilters(call: Asker, skipsByDefault: boolean): Selection {
+  const { args } = call;
   const filters: Filter[] = [];
-  let skipped = skipsMe ? call.client : null;
+  let skipsMe = skipsByDefault;
+  let fitsCopies = true;
   for (let at = 0; at < args.count; at += 2) {
     if (at + 1 === args.count) throw syntaxError();
     const name = args.beginning(at, 16).toLowerCase();
+    fitsCopies &&= copiedProperties.test(name);
     const parse = parsers.get(name);
     if (parse !== undefined) filters.push(parse(call, at + 1));
     else if (name === "id" || name === "not-id") {
       const given = idsAt(call, at + 1);
       const ids = new Set(given);
-      filters.push(({ id }) => ids.has(id) === (name === "id"));
+      filters.push(({ clientId }) => ids.has(clientId) === (name === "id"));
       at += given.length - 1;
     } else if (name === "skipme" && (args.is(at + 1, "yes") || args.is(at + 1, "no")))
-      skipped = args.is(at + 1, "yes") ? call.client : null;
+      skipsMe = args.is(at + 1, "yes");
     else throw syntaxError();
     if (filters.length > filtersMax) throw syntaxError();
   }
-  const all = [...server.clients.values()];
-  return all.filter((client) => client !== skipped && filters.every((fits) => fits(client)));
+  return { fits: (client) => filters.every((fits) => fits(client)), skipsMe, fitsCopies };
 }

@@ -2,8 +2,10 @@
  * CLIENT NO-EVICT and NO-TOUCH ON | OFF. NO-EVICT is stored and shown, but has no effect.
  * @module
  */
+
 import { syntaxError } from "../../../../../state/commands/errors.ts";
 import type { Call, ServerCommand } from "../../../context.ts";
+import { okAfter } from "../../../group-calls.ts";
 import { adminFlags, command, sessionFlags } from "../../define.ts";
 
 function onOff({ args }: Call): boolean {
@@ -35,7 +37,8 @@ export const noTouch: ServerCommand = command({
   summary: "Stops this connection's reads from counting as key accesses",
   arguments: "enabled{on=|off=}",
   run: (call) => {
-    call.client.session.noTouch = onOff(call);
-    call.reply.ok();
+    const { server, client, isQueued } = call;
+    client.session.noTouch = onOff(call);
+    return okAfter(call, server.relays && !isQueued ? client.synchronize() : null);
   },
 });

@@ -3,9 +3,11 @@
  * Announces changed keys to a client that caches values.
  * @module
  */
+
 import { shortNameBytesMax } from "../../../../../base/long-names.ts";
 import { syntaxError } from "../../../../../state/commands/errors.ts";
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
+import { clientWithId } from "../../../client-ids.ts";
 import type { Call, Tracking } from "../../../context.ts";
 import { command, sessionFlags } from "../../define.ts";
 
@@ -13,6 +15,11 @@ const reenable =
   "before disabling tracking for this client, and then re-enabling it with a different mode.";
 const fixedBroadcast = `ERR You can't switch BCAST mode on/off ${reenable}`;
 const fixedOption = `ERR You can't switch OPTIN/OPTOUT mode ${reenable}`;
+const noTarget = "ERR The client ID you want redirect to does not exist";
+/** A target on another node would not notice if this one failed, and would keep a stale cache. */
+const noTargetHere =
+  `${noTarget} on this node. Open both connections to the same node, ` +
+  "or use RESP3 without REDIRECT.";
 const prefixesMax = 1000;
 const tooMany =
   `ERR A client can track ${prefixesMax} prefixes of up to ${shortNameBytesMax} bytes. ` +
@@ -34,8 +41,8 @@ function optionsOf({ server, args }: Call): Options {
       if (options.redirect !== 0)
         throw new CommandError("ERR A client can only redirect to a single other client");
       options.redirect = args.long(++at);
-      if (!server.clients.has(options.redirect))
-        throw new CommandError("ERR The client ID you want redirect to does not exist");
+      if (clientWithId(server, options.redirect)?.relayed !== false)
+        throw new CommandError(server.cluster === null ? noTarget : noTargetHere);
     } else if (args.is(at, "prefix") && more) options.prefixes.push(args.text(++at));
     else throw syntaxError();
   }

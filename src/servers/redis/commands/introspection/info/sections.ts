@@ -7,6 +7,7 @@
 import { redisVersion } from "../../../../../resp/version.ts";
 import { typeOf } from "../../../client-info.ts";
 import type { ServerContext, TableEntry } from "../../../context.ts";
+import { actsAsOne } from "../../../group-calls.ts";
 import { isClusterEnabled, modeOf } from "../../../identity.ts";
 import { moduleFields } from "../../../modules.ts";
 import { backupFields } from "./backup.ts";
@@ -51,7 +52,8 @@ function serverSection(server: ServerContext): Field[] {
   ];
 }
 
-function clientsSection({ clients, engine, settings, pause, tracking }: ServerContext): Field[] {
+function clientsSection(server: ServerContext): Field[] {
+  const { clients, copies, engine, settings, pause, tracking } = server;
   const all = [...clients.values()].map(({ stats }) => stats);
   const input = all.map(({ queryBytes, queryRoomBytes }) => queryBytes + queryRoomBytes);
   const output = all.map(({ outputBytes }) => outputBytes);
@@ -61,7 +63,7 @@ function clientsSection({ clients, engine, settings, pause, tracking }: ServerCo
   const { actions, leftMs } = pause.status;
   const largest = (sizes: number[]): number => sizes.reduce((a, b) => Math.max(a, b), 0);
   return [
-    ["connected_clients", clients.size],
+    ["connected_clients", clients.size - copies.size],
     ["cluster_connections", 0],
     ["maxclients", settings.get("maxclients") ?? 0],
     ["client_recent_max_input_buffer", largest(input)],
@@ -134,13 +136,15 @@ function kilobytes(bytesPerSecond: number): string {
   return (bytesPerSecond / 1024).toFixed(2);
 }
 
-function statsSection({ stats, engine, pubsub, rates, tracking, aclLog }: ServerContext): Field[] {
+function statsSection(server: ServerContext): Field[] {
+  const { stats, engine, rates, tracking, aclLog } = server;
+  const pubsub = actsAsOne(server) ? server.pubsub.group : server.pubsub;
   const tracked = tracking.counts;
   const replicas = engine.redisReplicas?.status();
   const counters = engine.counters();
   return [
     ["total_connections_received", stats.connections],
-    ["total_commands_processed", stats.commands],
+    ["total_commands_processed", server.commandCount],
     ["instantaneous_ops_per_sec", rates.commands],
     ["total_net_input_bytes", stats.inputBytes],
     ["total_net_output_bytes", stats.outputBytes],

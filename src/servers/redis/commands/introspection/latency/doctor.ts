@@ -32,7 +32,7 @@ function described(event: string, { samples, maxMs }: Series, nowMs: number): st
   );
 }
 
-export function diagnosis(latency: Latency, nowMs: number): string {
+export function diagnosis(latency: Pick<Latency, "series" | "thresholdMs">, nowMs: number): string {
   if (latency.series.size === 0) return latency.thresholdMs === 0 ? disabled : healthy;
   const events = [...latency.series];
   const spikes = events.map(([name, series], at) => `${at + 1}. ${described(name, series, nowMs)}`);
