@@ -425,7 +425,8 @@ export class Dispatcher {
       client.waitWith("barrier", entry, args);
       return;
     }
-    entry.stats.calls++;
+    // The leader counts the MULTI of a relayed transaction.
+    if (!begins || !this.server.relays) entry.stats.calls++;
     if (begins) this.acknowledge((reply) => this.server.run(client, entry, args, reply));
     else if (entry.server!.when === "at-once")
       this.answer((reply) => this.server.run(client, entry, args, reply), args.totalBytes);
