@@ -2,9 +2,19 @@
 // Method: whole nodes, whose log returns one entry with a flipped bit, and has three copies of it.
 // @module-tag virtual-time
 import { expect, onTestFinished, test } from "vitest";
-import { eventsOf } from "../backup/write/testing/rig.ts";
+import {
+  backupDeps,
+  backupOptions,
+  caughtUp,
+  eventsOf,
+  examineOnly,
+  statusOf,
+} from "../backup/write/testing/rig.ts";
+import { entryHeaderBytes } from "../formats/codec/log-entry.ts";
+import { fresh } from "../node/testing/harness.ts";
+import { MemoryObjects } from "../platform/testing/memory-objects.ts";
 import type { ClusterRoot } from "../storage/log/cluster-log.ts";
-import { recover, TestCluster } from "./testing/nodes.ts";
+import { closeAll, inStep, leaderOf, recover, TestCluster } from "./testing/nodes.ts";
 
 class DecayingCluster extends TestCluster {
   /** The corrupted entry, and the byte in it. A negative offset counts from its end. */
@@ -92,4 +102,36 @@ test("recover: a corrupted session in the last entry is not taken for a lost wri
   cluster.flip.offset = 6;
   await cluster.storage.connect().recovery.close();
   expect((await recover(leader, {})).phase).toBe("done");
+});
+
+test.for(["data", "control"])("backup: a corrupted %s entry leaves no gap", async (kind) => {
+  const cluster = new DecayingCluster();
+  const destination = new MemoryObjects();
+  const a = await cluster.open("a", backupOptions, backupDeps(destination));
+  const b = await cluster.open("b", backupOptions, backupDeps(destination));
+  onTestFinished(() => closeAll([a, b]));
+  await caughtUp(a);
+  destination.fault = () => "down";
+  await a.run("set", "first", "value");
+  const index = cluster.group.last + 1;
+  await (kind === "data" ? a.run("set", "k", "value") : a.node.keys.rotate(fresh(), "storage", 0));
+  await inStep([a, b]);
+  cluster.flip.index = index;
+  await cluster.kill(a);
+  destination.fault = () => null;
+  await caughtUp(await leaderOf([b]));
+  expect(statusOf(b).gaps).toBe(0);
+  expect(eventsOf(b)).toContain("log-entry-corrupted");
+  await examineOnly(destination.objects);
+});
+
+test("proof: a corrupted copy of an entry does not hide its wrapped key", async () => {
+  const { cluster, leader } = await decayed("on", 0);
+  const { keys } = leader.node;
+  const { keyId, appliedIndex } = await keys.rotate(fresh(), "storage", 0);
+  cluster.flip = { index: appliedIndex, offset: entryHeaderBytes };
+  const { counted } = await keys.proof(keyId);
+  expect(counted.find(({ surface }) => surface === "wrap in log entries")?.count).toBe(1);
+  cluster.servers.pop();
+  await expect(keys.proof(keyId)).rejects.toThrow("LOG_HISTORY_BROKEN");
 });

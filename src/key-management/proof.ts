@@ -18,7 +18,7 @@ import type { Proof, ProofCount } from "../replica/api/key-api.ts";
 import { evidenceOf } from "../replica/keystate/key-usage.ts";
 import { hasUnknownBackup } from "./backup-keys.ts";
 import type { KeyFiles } from "./key-files.ts";
-import { retainedEntries } from "./retained-entries.ts";
+import { confirmedEntries } from "./retained-entries.ts";
 
 const domain = "strongroom/1/proof\0";
 /** The kind of MAC key that signs a proof. */
@@ -127,7 +127,7 @@ async function wrappedKeysInLog(
   keyId: number,
 ): Promise<{ bytes: Uint8Array }[]> {
   const found: { bytes: Uint8Array }[] = [];
-  for await (const { entry } of retainedEntries(replica)) {
+  for await (const { entry } of confirmedEntries(replica)) {
     if (entryHeaderIn(entry)?.keyId !== 0) continue;
     const bootstrap = bootstrapIn(entry);
     if (bootstrap !== null) {

@@ -2,6 +2,7 @@
  * Supplies the shipper with the applied entries in order, from the captured copies if possible and
  * otherwise from the log. Hazard: shared storage can return different bytes from those that the
  * node applied. An entry from the log must therefore be authentic and must follow the previous one.
+ * If it fails these checks, the copies of the log's other servers are tried.
  * @module
  */
 import type { LogIndex } from "../../base/brand.ts";
@@ -22,6 +23,11 @@ export interface SourceEntry {
   readonly timeMs: number | null;
   /** Valid until the next call. */
   readonly entry: Buffer;
+}
+
+function headerAfter(previous: Uint8Array, entry: Buffer): EntryHeader | null {
+  const header = entryHeaderIn(entry);
+  return header !== null && equalBytes(header.previous, previous) ? header : null;
 }
 
 export class EntrySource {
@@ -45,14 +51,43 @@ export class EntrySource {
   async read(index: number, previous: Uint8Array, sessions: Sessions): Promise<SourceEntry | null> {
     const { capture, replica } = this.scope.context;
     const captured = capture.dropBefore(index);
-    const isCaptured = captured === index;
-    const to = Math.min(captured - 1, replica.machine.appliedIndex);
-    const { entry, timeMs } = isCaptured
-      ? capture.oldest()
-      : { entry: await this.fromLog(index, to), timeMs: null };
-    const header = entry === null ? null : entryHeaderIn(entry);
-    if (entry === null || header === null || !equalBytes(header.previous, previous)) return null;
-    if (isCaptured) return { header, timeMs, entry };
+    if (captured === index) {
+      const { entry, timeMs } = capture.oldest();
+      const header = headerAfter(previous, entry);
+      return header === null ? null : { header, timeMs, entry };
+    }
+    const entry = await this.fromLog(index, Math.min(captured - 1, replica.machine.appliedIndex));
+    if (entry === null) return null;
+    const check = (copy: Buffer) => this.checked({ index, entry: copy }, previous, sessions);
+    return (await check(entry)) ?? this.scope.abortable(this.fromCopies(index, check));
+  }
+
+  private async fromCopies(index: number, check: (copy: Buffer) => Promise<SourceEntry | null>) {
+    const { log, node } = this.scope.context.replica;
+    try {
+      for await (const { server, entry } of log.copiesOf?.(index as LogIndex, 0) ?? []) {
+        // The sessions have been closed if the scope is aborted.
+        this.scope.signal.throwIfAborted();
+        const intact = await check(entry);
+        if (intact === null) continue;
+        node.alarm("log-entry-corrupted", `entry ${index}; the copy at ${server} is intact`);
+        return intact;
+      }
+    } catch (error) {
+      if (!isStrongroomError(error, "LOG_TRUNCATED")) throw error;
+    }
+    return null;
+  }
+
+  /** Overwrites the entry. @returns null unless it is the one that the node has applied. */
+  private async checked(
+    { index, entry }: { readonly index: number; readonly entry: Buffer },
+    previous: Uint8Array,
+    sessions: Sessions,
+  ): Promise<SourceEntry | null> {
+    const { replica } = this.scope.context;
+    const header = headerAfter(previous, entry);
+    if (header === null) return null;
     this.copy ??= Buffer.allocUnsafeSlow(copyBytes);
     const copy = entry.length > copyBytes ? Buffer.allocUnsafeSlow(entry.length) : this.copy;
     const kept = copy.subarray(0, entry.copy(copy));
