@@ -127,12 +127,12 @@ groups:
           description: 'Keep the directory. A cluster member repairs itself; `strongroom health` says what it waits for. See docs/operations/corruption.md'
       # A start can find and repair corruption before the first scrape.
       - alert: StrongroomCorruptionFound
-        expr: '(strongroom_alarms_total{event=~"store-corrupted|store-repaired|log-entry-corrupted"} > 0 and ignoring(event) strongroom_uptime_seconds < 3600) or increase(strongroom_alarms_total{event=~"store-corrupted|store-repaired|log-entry-corrupted"}[1h]) > 0'
+        expr: '(strongroom_alarms_total{event=~"store-corrupted|store-repaired|log-entry-corrupted|sidecar-rebuilt"} > 0 and ignoring(event) strongroom_uptime_seconds < 3600) or increase(strongroom_alarms_total{event=~"store-corrupted|store-repaired|log-entry-corrupted|sidecar-rebuilt"}[1h]) > 0'
         for: 0m
         labels:
           severity: warning
         annotations:
-          summary: 'A disk has corrupted the store or a log entry, even if it has been repaired since'
+          summary: 'A disk has corrupted the store, a log entry or the keyring file, even if it has been repaired since'
           description: 'Check the disk, and who can write to it. See docs/operations/corruption.md'
       - alert: StrongroomNotEncrypted
         expr: 'strongroom_encryption_enabled == 0'

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { eventsOf, replicaOf } from "../backup/write/testing/rig.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { corruptValue } from "../node/testing/corruption.ts";
-import type { TestNode } from "../node/testing/harness.ts";
+import { fresh, type TestNode } from "../node/testing/harness.ts";
 import { interceptCall } from "../node/testing/local-peers.ts";
 import type { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { pause, until } from "../platform/testing/wait.ts";
@@ -406,10 +406,11 @@ test("keyring file: a member that stops writes a corrupted one again", async () 
   diskOf("b").rot(keyringPath, 300);
   await nodes.b.node.close();
   expect(await unreadable(await start("b"))).toBe("");
+  expect(eventsOf(nodes.b)).toEqual([]);
 });
 
 test.for(["node_id", "cluster_id", "history_id", "kek", "data", "hmac"])(
-  "keyring file: with a corrupted %s, a member keeps its store, and names the remedy",
+  "keyring file: with a corrupted %s, a member rebuilds it by itself",
   async (field) => {
     const { cluster, nodes, diskOf } = await filled("ab");
     const clusterId = replicaOf(nodes.b).node.keeper.document.cluster.toString("hex");
@@ -419,14 +420,45 @@ test.for(["node_id", "cluster_id", "history_id", "kek", "data", "hmac"])(
     const other = (first: string): string => (first === "0" ? "1" : "0");
     const changed = text.replace(new RegExp(`(?<="${field}": ").`), other);
     disk.replaceFile(keyringPath, Buffer.from(changed));
-    const before = storeOf(disk);
-    const refusal = await cluster.open("b", { clusterId }).catch((error) => error.explain());
-    expect(refusal).toContain("--rebuild-sidecar");
-    expect(storeOf(disk)).toEqual(before);
-    nodes.b = await cluster.open("b", { clusterId, rebuildSidecar: true });
+    nodes.b = await cluster.open("b", { clusterId });
+    expect(eventsOf(nodes.b)).toEqual(["sidecar-passed-over", "sidecar-rebuilt"]);
     expect(await unreadable(nodes.b)).toBe("");
   },
 );
+
+test.for(["no history", "another history", "no document"])(
+  "keyring file: with %s to vouch for it, a member keeps its files, and names the remedy",
+  async (kind) => {
+    const { cluster, nodes, diskOf } = await filled("ab");
+    await nodes.b.node.close();
+    const disk = diskOf("b");
+    const [[path, bytes]] = [...disk.contents()].filter(([at]) => at.endsWith("/data.json"));
+    const record = JSON.parse(bytes.toString());
+    if (kind === "no history") record.historyId = undefined;
+    if (kind === "another history") record.historyId = "0".repeat(32);
+    disk.replaceFile(path, Buffer.from(JSON.stringify(record)));
+    disk.rot(keyringPath, 300);
+    const files = () => [storeOf(disk), disk.readFile(keyringPath)];
+    const before = files();
+    const joined = kind === "no document" ? new TestCluster() : cluster;
+    joined.disks.set("b", disk);
+    expect(await joined.start("b").catch((error) => error.explain())).toContain(
+      "--rebuild-sidecar",
+    );
+    expect(files()).toEqual(before);
+    nodes.b = await cluster.open("b", { rebuildSidecar: true });
+    expect(await unreadable(nodes.b)).toBe("");
+  },
+);
+
+test("keyring file: the group's newer document is not taken for corruption", async () => {
+  const { nodes, start } = await filled("ab");
+  await nodes.b.node.close();
+  await nodes.a.node.keys.rotate(fresh(), "storage", 0);
+  await pause(1000);
+  expect(await unreadable(await start("b"))).toBe("");
+  expect(eventsOf(nodes.b)).not.toContain("sidecar-rebuilt");
+});
 
 test("keyring file: a rebuild right after a snapshot does not take the sender's id", async () => {
   const { cluster, nodes, diskOf, wipe } = await filled("ab");

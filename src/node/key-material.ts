@@ -66,6 +66,8 @@ export interface Rebuild {
   /** The generation and the history id in that file. */
   readonly generation?: number;
   readonly historyId?: string;
+  /** True if the rebuild must fail unless the group has an authentic document of that history. */
+  readonly needsGroup?: boolean;
 }
 
 /**
@@ -132,6 +134,7 @@ export async function openKeyMaterial(
       if (root !== undefined) await checkGroup(options, document, { ...deps, root });
       return { document: keeper.document, keeper, keystore, macs, first: false, rebuilt: false };
     }
+    if (rebuild?.needsGroup) throw new StrongroomError("SIDECAR_MISSING", "there is no store");
     assert(!reading, "keys are created only on the first start");
     const document =
       root === undefined
@@ -160,13 +163,25 @@ function rebuildInput(options: NodeOptions, deps: KeyMaterialDeps, rebuild: Rebu
   return { ...source, encryption, reading, ...ids };
 }
 
+const rebuildHint = "if there never was such a KEK, run `serve --rebuild-sidecar`";
+
+/** True if a flipped bit in the keyring file can cause this error of `openKeyMaterial`. */
+export const suggestsCorruption = (error: unknown): error is StrongroomError =>
+  isStrongroomError(
+    error,
+    "SIDECAR_UNREADABLE",
+    "SIDECAR_TAMPERED",
+    "SIDECAR_FOREIGN",
+    "KEY_WRAP_DAMAGED",
+  ) ||
+  (isStrongroomError(error, "KEK_WRONG") && error.detail.endsWith(rebuildHint));
+
 /** A corrupted KEK id looks like a wrong KEK, except that the other keys still name a right one. */
 function withRebuildHint(error: unknown, { keys }: KeyringFileDocument, { keks }: KeySources) {
   const named = [...keys.values()].flatMap(({ wrappedKeys }) => wrappedKeys);
   const fits = named.some(({ kekId }) => keks.some(({ id }) => id === kekId));
   if (!fits || !isStrongroomError(error, "KEK_WRONG")) return error;
-  const hint = "if there never was such a KEK, run `serve --rebuild-sidecar`";
-  return new StrongroomError("KEK_WRONG", `${error.detail}; ${hint}`, { cause: error });
+  return new StrongroomError("KEK_WRONG", `${error.detail}; ${rebuildHint}`, { cause: error });
 }
 
 /**
@@ -186,6 +201,11 @@ async function withLineage(
     return { document: { ...own, generation }, shared: null };
   }
   const shared = await checkGroup(options, own, { ...deps, root });
+  if (older?.needsGroup && shared?.historyId !== own.historyId)
+    throw new StrongroomError(
+      "CLUSTER_DOCUMENT_REFUSED",
+      "it does not confirm this node's history",
+    );
   const generation = Math.max(own.generation, firstGeneration);
   const historyId = own.historyId || (shared?.historyId ?? "");
   const { replaces, replacedPeerKey, givenUpSlots, groups } = shared ?? {};

@@ -37,6 +37,8 @@ export interface DatabaseIdentity {
   readonly nodeId: string;
   /** Above 0 for a cluster member. */
   readonly generation?: number;
+  /** Empty for a single node, and while a keyring file is being rebuilt. */
+  readonly historyId?: string;
   /** The index key of a database that has no other keys, or null once it has encryption keys. */
   readonly clear: object | null;
 }
@@ -57,6 +59,8 @@ interface KnownRecord {
   /** Hexadecimal. */
   readonly cluster: string;
   readonly nodeId: string;
+  /** The history id that a member's keyring file had at its last start. */
+  readonly historyId?: string;
   /** True while a database is being created. The directory may still be empty. */
   readonly new: boolean;
   /** True if the database has encryption keys. If so, the node refuses to open it without them. */
@@ -90,8 +94,9 @@ function readRecord(disk: Disk, folder: string): KnownRecord | null {
       version === recordVersion && flags && (position === undefined || isPosition(position));
     const ports = Array.isArray(read.ports) ? read.ports : [];
     const place = { directory: String(read.directory), ports, adopted: read.adopted === true };
+    const history = typeof read.historyId === "string" ? { historyId: read.historyId } : {};
     if (known && typeof nodeId === "string" && /^[0-9a-f]{32}$/.test(cluster))
-      return { ...place, cluster, nodeId, new: fresh, encrypted, position };
+      return { ...place, ...history, cluster, nodeId, new: fresh, encrypted, position };
   } catch (error) {
     if (!(error instanceof SyntaxError || error instanceof TypeError)) throw error;
   }
@@ -203,6 +208,11 @@ export class KnownData {
     return this.record?.nodeId ?? null;
   }
 
+  /** Empty if no member is known to have used the directory. */
+  get historyId(): string {
+    return this.record?.historyId ?? "";
+  }
+
   /**
    * Only for a disposable directory, and before it is created. If the whole directory is missing,
    * the record allows a new database, but not a different existing one.
@@ -247,8 +257,8 @@ export class KnownData {
     const found = { adopted: record === null, ...record, ...recordOf(database, false) };
     // A member gets a new id when its directory has been emptied.
     const hasNewId = (database.generation ?? 0) > 0 && record?.nodeId !== found.nodeId;
-    if (record === null || record.new || record.encrypted !== found.encrypted || hasNewId)
-      this.write(found);
+    const isSame = record?.encrypted === found.encrypted && record.historyId === found.historyId;
+    if (!isSame || record.new || hasNewId) this.write(found);
   }
 
   /** See `checkPosition`. */
@@ -413,8 +423,10 @@ export function requireNeverUsed(disk: Disk, options: Parameters<typeof claimKno
   }
 }
 
-function recordOf({ cluster, nodeId, clear }: DatabaseIdentity, fresh: boolean): KnownRecord {
-  return { cluster: hexOf(cluster), nodeId, new: fresh, encrypted: clear === null };
+function recordOf(database: DatabaseIdentity, fresh: boolean): KnownRecord {
+  const { cluster, nodeId, clear, historyId } = database;
+  const history = historyId ? { historyId } : {};
+  return { cluster: hexOf(cluster), nodeId, ...history, new: fresh, encrypted: clear === null };
 }
 
 function hexOf(cluster: Uint8Array): string {

@@ -11,7 +11,7 @@ import {
   requireOwnHead,
   requireRequiredDestination,
 } from "../backup/write/start.ts";
-import { StrongroomError } from "../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { TurnQueue } from "../base/turn-queue.ts";
 import { ClusterTrust } from "../cluster/trust.ts";
 import { identityOf } from "../control/planning.ts";
@@ -49,6 +49,7 @@ import {
   type KeyMaterialDeps,
   openKeyMaterial,
   type Rebuild,
+  suggestsCorruption,
 } from "./key-material.ts";
 import { claimKnown, type KnownData } from "./known-database.ts";
 import { type OpenedGroup, openGroup } from "./open-group.ts";
@@ -288,7 +289,7 @@ class Opening {
       return await attempt(null);
     } catch (error) {
       const why = keyringFileRebuildReason(error, options.rebuildSidecar === true);
-      if (why === null) throw error;
+      if (why === null) return await this.healKeyringFile(error, place, attempt);
       alarm("sidecar-passed-over", error as Error);
       await closeAll(closers.splice(mark));
       const known = former as KeyMaterial | null;
@@ -297,6 +298,30 @@ class Opening {
       const historyId = older?.historyId ?? "";
       return await attempt({ formerNodeId: older?.nodeId ?? null, generation, historyId });
     }
+  }
+
+  /**
+   * Rebuilds a member's corrupted keyring file without an operator. Hazard: the store does not say
+   * which copy of the database it belongs to, so the state directory and the group must agree.
+   * @throws the given error if it has another cause, or if the file cannot be rebuilt.
+   */
+  private async healKeyringFile(
+    error: unknown,
+    place: GroupPlace,
+    attempt: (rebuild: Rebuild) => Promise<Opened>,
+  ): Promise<Opened> {
+    const { options, alarm } = this.system;
+    const historyId = this.trust === null ? "" : (this.known?.historyId ?? "");
+    // The stand-in for a store that does not open cannot verify the rebuilt file.
+    const hasStore = place.store === keyringGroup(options.dataDir).store;
+    if (!suggestsCorruption(error) || historyId === "" || !hasStore) throw error;
+    alarm("sidecar-passed-over", error);
+    return attempt({ formerNodeId: null, historyId, needsGroup: true }).catch((cause) => {
+      if (!isStrongroomError(cause) || cause.retryable || cause.code === "NODE_STOPPING")
+        throw cause;
+      const detail = `${error.detail}; it was not rebuilt because of ${cause.message}`;
+      throw new StrongroomError(error.code, detail, { cause });
+    });
   }
 
   /** Opens a directory for `convert.ts`, without joining a cluster or serving clients. */

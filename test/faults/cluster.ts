@@ -41,8 +41,6 @@ const diskMebibytes = { etcd: 1024, node: hasOwnEtcd ? 1280 : 256 };
 
 export class FaultCluster {
   readonly directory: string;
-  /** The nodes that start with `--rebuild-sidecar`. */
-  readonly rebuilding = new Set<string>();
   protected readonly network: Network;
   private readonly supervisor: Services;
   private readonly etcds = new Map<Etcd, EtcdMembers>();
@@ -141,7 +139,6 @@ export class FaultCluster {
       `CLOCK_OFFSET_FILE=${this.clockFile(name)}`,
     ];
     const words = await this.startWords(name);
-    if (this.rebuilding.has(name)) words.push("--rebuild-sidecar");
     return commandOf([...words, ...flagsOf(flags)], { prefix: ["env", ...environment] });
   }
 

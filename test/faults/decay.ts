@@ -140,7 +140,6 @@ export class Decay {
       if (ms > healedMsMax) this.wrong.push(`${name} does not heal; still corrupted: [${left}]`);
       await this.operate(name, left, logged);
     }
-    this.cluster.rebuilding.delete(name);
     if (flips.some(({ path }) => isAny([segment, manifest], path))) this.repaired.add(name);
   }
 
@@ -154,8 +153,6 @@ export class Decay {
     };
     if (has(segment, manifest) && this.repaired.has(name) && logged.includes("STORE_REPAIR_LIMIT"))
       await step("replaces its data disk", () => cluster.wipeData(name));
-    if (has(keyringFile) && !cluster.rebuilding.has(name) && logged.includes("--rebuild-sidecar"))
-      await step("starts it with --rebuild-sidecar", () => cluster.rebuilding.add(name));
     if (has(databaseRecord) && logged.includes("strongroom forget"))
       await step("runs `forget`", () => cluster.administer(name, ["forget"]));
     // The KEK's id and the flags are used before the file can be authenticated.

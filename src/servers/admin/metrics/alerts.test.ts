@@ -70,6 +70,7 @@ const cases: readonly Case[] = [
   ["RedisReplicaDropped", 6, { 'strongroom_alarms_total{event="redis-replica-dropped"}': event }],
   ["BackupDisturbed", 6, { 'strongroom_alarms_total{event="backup-new-timeline"}': event }],
   ["CorruptionFound", 6, { 'strongroom_alarms_total{event="store-corrupted"}': event }],
+  ["CorruptionFound", 6, { 'strongroom_alarms_total{event="sidecar-rebuilt"}': event }],
   [
     "CorruptionFound",
     2,
