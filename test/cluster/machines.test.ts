@@ -4,7 +4,15 @@
 // @module-tag salvage
 
 import { spawnSync } from "node:child_process";
-import { cpSync, existsSync, readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  readFileSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
@@ -172,6 +180,25 @@ test("supervisor: each process is restarted without the other", { timeout }, asy
   await c.says("etcd has ended");
   await until(async () => (await probePort(`${c.host}:22384`)) === null);
   expect(c.pidOf("node")).toBe(node);
+});
+
+test("supervisor: an old data directory is tried once, and costs no vote", {
+  timeout,
+}, async () => {
+  const [old, current] = ["old", "current"].map((name) => join(c.folder, name));
+  await c.stop();
+  cpSync(c.dataDir, old, { recursive: true });
+  await untilReady(a, b, c.start("serve"));
+  await c.stop();
+  renameSync(c.dataDir, current);
+  renameSync(old, c.dataDir);
+  await c.start("serve").says("only etcd runs");
+  await until(async () => (await c.run("status")).output.includes("WRITER_ROLLED_BACK"));
+  expect([c.pidOf("node"), c.pidOf("etcd") > 0]).toEqual([Number.NaN, true]);
+  expect(await c.process.stop()).toMatchObject({ status: 1 });
+  rmSync(c.dataDir, { recursive: true });
+  renameSync(current, c.dataDir);
+  await untilReady(a, b, c.start("serve"));
 });
 
 test("replace: a machine that has lost its member takes its own place", { timeout }, async () => {

@@ -24,6 +24,8 @@ export class NodeProcess {
   /** The exit status of the last node, or null after a signal. */
   status: number | null = 0;
   hasServed = false;
+  /** Set once the group has refused the data directory, which no restart can change. */
+  refusal: StrongroomError | null = null;
   private readonly host: Host;
   private readonly hasWaited: boolean;
 
@@ -64,7 +66,10 @@ export class NodeProcess {
     if (error?.code === "MACHINE_SUPERSEDED") host.update({ state: "superseded" });
     if (error !== undefined && this.isFinal(error)) throw error;
     const facts = { status: this.status ?? child.signalCode, reason: error?.explain() };
-    if (!processes.stopping) host.logger.error(facts, "the node has ended; starting it again");
+    if (error?.code === "WRITER_ROLLED_BACK") this.refusal = error;
+    const next =
+      this.refusal === null ? "starting it again" : "only etcd runs until the next start";
+    if (!processes.stopping) host.logger.error(facts, `the node has ended; ${next}`);
     return false;
   }
 

@@ -23,6 +23,7 @@ import { type EtcdFlags, etcdArguments, panics, quotaBytes, runEtcd } from "./et
 import type { Host } from "./host.ts";
 import { Member } from "./member.ts";
 import { NodeProcess } from "./node-process.ts";
+import { withWaitingPorts } from "./waiting-ports.ts";
 
 const backoff = exponentialBackoff(100, 5000);
 /** The intervals between reads of the member list, while a command is waiting and afterwards. */
@@ -103,6 +104,7 @@ export class MachineRun {
     this.keep(async () => {
       signal.throwIfAborted();
       if (await node.run(this.processes, this.tls)) this.end();
+      else if (node.refusal !== null) await this.runWithoutNode(node.refusal);
       else await member.awaitMajority();
     });
     for (let reported = ""; ; ) {
@@ -116,6 +118,12 @@ export class MachineRun {
         });
       await keepAliveScheduler.delay(this.mustConclude ? pausesMs.busy : pausesMs.idle, signal);
     }
+  }
+
+  /** The member keeps its vote, and `status` shows the reason. @throws once the machine stops. */
+  private runWithoutNode(reason: StrongroomError): Promise<never> {
+    const stopped = abortable(new Promise<never>(() => {}), this.signal);
+    return withWaitingPorts(this.host, { text: reason.explain() }, stopped);
   }
 
   /** Resolves after the first check, and repeats it in the background. */
