@@ -6,7 +6,7 @@
  */
 
 import { isRecovering } from "../backup/write/author.ts";
-import { requireNoNewerBackup } from "../backup/write/recovery.ts";
+import { checkRecovery } from "../backup/write/recovery.ts";
 import { requireCurrentSoleVoter, requireNoSuccessor } from "../backup/write/start.ts";
 import { assert } from "../base/assert.ts";
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
@@ -163,7 +163,7 @@ export class MemberOpening {
     assert(log !== null);
     // Other nodes may still consider this one the leader, and ask it to propose entries.
     replica.role.follow(new StrongroomError("NODE_NOT_LEADER", "this node has not joined yet"));
-    const checkBackup = (): Promise<void> => requireNoNewerBackup(replica);
+    const checkBackup = (ignoresBackup: boolean) => checkRecovery(replica, ignoresBackup);
     const waiting = new Waiting(replica, new SharedDocument(node), checkBackup, this.replacement);
     this.view.entered(log);
     // The group may have rotated its peer key while this node was away.

@@ -4,12 +4,21 @@
 // @module-tag salvage
 
 import { randomBytes } from "node:crypto";
-import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  globSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { watchMs } from "../../src/backup/write/old-timelines.ts";
 import { clientUrlOf } from "../../src/cluster/machines/addresses.ts";
 import { GrpcConnection } from "../../src/platform/net/grpc.ts";
-import { until } from "../../src/platform/testing/wait.ts";
+import { pause, until } from "../../src/platform/testing/wait.ts";
 import type { EtcdChannel } from "../../src/storage/log/etcd/client/channel.ts";
 import { atMember, statusOf } from "../../src/storage/log/etcd/client/maintenance.ts";
 import { MessageWriter } from "../../src/storage/log/etcd/client/protobuf.ts";
@@ -37,6 +46,16 @@ async function atEtcd<T>(machine: Machine, work: (channel: EtcdChannel) => Promi
     return !(result instanceof Error);
   });
   return result as T;
+}
+
+/** Withholds the newest record until a recovery is watching, as if its writer were only cut off. */
+async function whileRecordArrives(start: () => Machine): Promise<void> {
+  const newest = globSync(`${shared.backup}/0/*/log/*`).sort()[0];
+  const aside = join(temporaryFolder(), "record");
+  renameSync(newest, aside);
+  await start().says("checking that no other machine");
+  await pause(watchMs / 2);
+  renameSync(aside, newest);
 }
 
 test("a restored copy of the only machine does not start", { timeout }, async () => {
@@ -89,6 +108,9 @@ test("recover: the writes that only the survivor's etcd has are kept", { timeout
   await until(async () => (await a.run("cluster", "doctor")).output.includes(advice));
   await Promise.all([a.kill(), c.kill()]);
   await c.start(...recover).fails("CONFIRMATION_MISSING");
+  await whileRecordArrives(() => c.start(...recover, "--yes", "--ignore-backup"));
+  await c.fails("RECOVERY_STILL_WRITING");
+  expect(c.file.state).toBe("member");
   const waiting = c.start("serve").process;
   await until(async () => (await c.run("status")).output.includes("waiting for a majority"));
   await c.start(...recover, "--yes", "--recovery-wait-ms=3600000").says("the log is closed");
@@ -176,4 +198,23 @@ test("a machine that finds a recovery in its backup stops until overruled", {
   await machine.start(...again).fails("MACHINE_SUPERSEDED");
   await machine.start(...again, "--ignore-backup").says();
   expect(await machine.call("SET", "the other one was a copy", "1")).toBe("OK");
+});
+
+test("recover: it does not finish if a lost machine has returned", { timeout }, async () => {
+  const backup = temporaryFolder();
+  const [lost, survivor] = [1, 2].map(() => new Machine({ ...shared, backup }));
+  for (const one of [lost, survivor]) one.environment.KEK = kek;
+  await lost.init().says();
+  await survivor.join(await lost.token()).says();
+  await survivor.stop();
+  await lost.kill();
+  const command = ["cluster", "recover", "--lost", lost.host, "--yes", "--ignore-backup"];
+  await survivor.start(...command).says("starting a new etcd");
+  await survivor.kill();
+  // With this flag, the only voter starts another timeline, as two of three machines would.
+  await lost.start("serve", "--backup-new-timeline").call("SET", "returned", "1");
+  await until(async () => (await lost.admin.status()).node.backup?.state === "current");
+  await survivor.start(...command).fails("RECOVERY_STILL_WRITING");
+  await survivor.start("serve").fails("RECOVERY_UNFINISHED");
+  expect(await lost.call("SET", "returned", "2")).toBe("OK");
 });

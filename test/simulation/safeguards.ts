@@ -270,7 +270,7 @@ export const safeguards: Readonly<Record<string, readonly Edit[]>> = {
   /** A clone does not continue the timeline that its original still writes. */
   "clone-waits": [["backup/write/start.ts", "await requireSilence(node, other);", "{}"]],
   /** A recovery compares the chosen node with the backup. */
-  "backup-ahead": [[`${recovery}waiting.ts`, "await this.checkBackup();", "{}"]],
+  "backup-ahead": [[`${recovery}waiting.ts`, "await this.checkBackup(ignoresBackup);", "{}"]],
   /** A leader uploads its last writes before it hands over. */
   "last-uploads": [
     ["cluster/view.ts", "await this.service?.replica.backup?.finish();", ""],

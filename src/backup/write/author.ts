@@ -69,18 +69,21 @@ export async function otherWriter(
   return { head, about };
 }
 
+/** A recovery waits 33 s after the last leader, so a recent record is from another etcd. */
+export function outlastsRecovery(node: NodeSystem, { content }: ReadRecord): boolean {
+  const nowMs = node.clock.nowMs();
+  const isFresh = Math.abs(nowMs - content.timeMs) < freshMsMax;
+  return isFresh && activityOf(content, nowMs) === "live" && !hasShortWait(node);
+}
+
 /**
- * A recovery waits 33 s after the last leader. A recent record from before the recovery therefore
- * shows that the recovered node is a clone in another etcd, and that its original is still running.
+ * A recent record from an earlier generation shows that the recovered node is a clone in another
+ * etcd, and that its original is still running.
  * @returns a description of the timeline, or null if it has no such head.
  */
 export async function originalOfClone(replica: BackupReplica, reader: Reader, head: ReadRecord) {
-  const { clock, keeper } = replica.node;
-  const { generation } = keeper.document;
-  const nowMs = clock.nowMs();
-  if (hasShortWait(replica.node)) return null;
-  if (generation <= firstGeneration || activityOf(head.content, nowMs) !== "live") return null;
-  if (Math.abs(nowMs - head.content.timeMs) >= freshMsMax) return null;
+  const { generation } = replica.node.keeper.document;
+  if (generation <= firstGeneration || !outlastsRecovery(replica.node, head)) return null;
   const author = await readAuthor(reader, head).catch((error) => {
     if (!isUnreadable(error)) throw error;
     return null;

@@ -13,10 +13,12 @@ import type { TimelineName } from "../../formats/backup/names.ts";
 import { sessionIdOf } from "../../formats/codec/registration.ts";
 import { within } from "../../platform/objects/objects.ts";
 import type { BackupReplica } from "../backup-replica.ts";
+import { describeAuthor } from "../read/authorship.ts";
 import { timelinesOf } from "../read/listing.ts";
 import { readTimelineRow } from "../timeline-row.ts";
+import { outlastsRecovery } from "./author.ts";
 import { answerMsMax, groupOf } from "./start.ts";
-import { isUnreadable, type Reader, readAuthor, readHead } from "./writer-epochs.ts";
+import { isUnreadable, type Reader, readAuthor, readableHeads, readHead } from "./writer-epochs.ts";
 
 const unchecked = (why: string) => new StrongroomError("RECOVERY_BACKUP_UNCHECKED", why);
 
@@ -67,21 +69,36 @@ async function compareAll(
     throw unchecked(`${reader.objects.url} has no timeline ${own}`);
 }
 
-/** @throws RECOVERY_BACKUP_AHEAD, RECOVERY_BACKUP_UNCHECKED. */
-export async function requireNoNewerBackup(replica: BackupReplica): Promise<void> {
+/** Hazard: a group that is running in another etcd would take the recovered one for a copy. */
+async function requireNoWriter({ node }: BackupReplica, reader: Reader): Promise<void> {
+  const { historyId } = node.keeper.document;
+  for (const head of await readableHeads(reader, groupOf(node)))
+    if (historyId !== "" && head.author.historyId === historyId && outlastsRecovery(node, head))
+      throw new StrongroomError("RECOVERY_STILL_WRITING", describeAuthor(head.author));
+}
+
+/**
+ * @param ignoresBackup - Accepts a backup that is newer or unreadable, but not a running writer.
+ * @throws RECOVERY_STILL_WRITING, RECOVERY_BACKUP_AHEAD, RECOVERY_BACKUP_UNCHECKED.
+ */
+export async function checkRecovery(replica: BackupReplica, ignoresBackup: boolean): Promise<void> {
   const { destination: objects, primitives, kekSet, identity } = replica.node;
   const row = readTimelineRow(replica);
   const own = typeof row === "object" && row.writerEpoch > 0 ? row.timeline : null;
   if (objects === null) {
-    if (own !== null) throw unchecked(`node ${identity.id} is running without --backup`);
+    if (own !== null && !ignoresBackup)
+      throw unchecked(`node ${identity.id} is running without --backup`);
     return;
   }
-  try {
-    await within({ url: objects.url, ms: answerMsMax }, (signal) =>
-      compareAll(replica, { objects, signal, primitives, keks: kekSet.keks }, own),
+  const read = (work: (reader: Reader) => Promise<void>): Promise<void> =>
+    within({ url: objects.url, ms: answerMsMax }, (signal) =>
+      work({ objects, signal, primitives, keks: kekSet.keks }),
     );
+  try {
+    await read((reader) => requireNoWriter(replica, reader));
+    if (!ignoresBackup) await read((reader) => compareAll(replica, reader, own));
   } catch (error) {
     if (!isStrongroomError(error) || error.code.startsWith("RECOVERY_")) throw error;
-    throw unchecked(error.message);
+    if (!ignoresBackup) throw unchecked(error.message);
   }
 }

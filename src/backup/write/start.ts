@@ -173,9 +173,9 @@ export async function requireNoSuccessor(replica: BackupReplica): Promise<void> 
     const name = { group: groupOf(node), timeline: row.timeline };
     const head = await readHead(reader, name).catch((error) => {
       if (!isUnreadable(error)) throw error;
-      return null;
+      return error;
     });
-    if (head !== null) successor = await successorIn(replica, reader, head);
+    successor = await successorIn(replica, reader, head);
   });
   const reason = successor === null ? null : await giveWayTo(replica, successor);
   if (reason === null) return;

@@ -10,7 +10,14 @@ import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
 import { pause, until } from "../../platform/testing/wait.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
 import { timelinesIn } from "./testing/examine.ts";
-import { backupDeps, backupOptions, caughtUp, eventsOf, openWithBackup } from "./testing/rig.ts";
+import {
+  backupDeps,
+  backupOptions,
+  caughtUp,
+  eventsOf,
+  openWithBackup,
+  statusOf,
+} from "./testing/rig.ts";
 
 /** A group of two whose node `c` has stopped, and can be recovered in another etcd. */
 async function group(options: Partial<NodeOptions> = {}) {
@@ -29,10 +36,10 @@ async function group(options: Partial<NodeOptions> = {}) {
   await caughtUp(a);
   await until(() => c.node.status().appliedIndex === a.node.status().appliedIndex);
   await c.node.close();
-  const recoverElsewhere = async (ignoresBackup = false): Promise<TestNode> => {
+  const recoverElsewhere = async (ignoresBackup = false, more = {}): Promise<TestNode> => {
     const elsewhere = new TestCluster();
     elsewhere.disks.set("c", (cluster.disks.get("c") as MemoryDisk).fork({ kind: "kept" }));
-    const survivor = await start("c", elsewhere, new MemoryObjects(destination.objects), {});
+    const survivor = await start("c", elsewhere, new MemoryObjects(destination.objects), more);
     await recover(survivor, { ignoresBackup });
     await survivor.node.joined;
     await survivor.run("set", "k", "recovered");
@@ -85,6 +92,49 @@ test.each(["running", "restarted"])(
     expect(timelinesIn(destination.objects)).toHaveLength(2);
     destination.fault = () => null;
     await untilWaiting(kind === "running" ? [a, b] : [await rig.start("a")], "LOG_LOST");
+  },
+);
+
+test.each([
+  ["running", ""],
+  ["restarted", ""],
+  ["running", "/keys/"],
+  ["restarted", "/keys/"],
+])("successor: a %s group stops although its timeline%s is deleted", async (kind, part) => {
+  const rig = await group({ recoveryWaitMs: 33_000 });
+  const { destination, cluster, a, b } = rig;
+  const { objects } = destination;
+  await a.run("set", "k", "only in the backup");
+  await caughtUp(a);
+  const { timeline } = statusOf(a);
+  destination.fault = () => "down";
+  if (kind === "restarted") for (const one of [b, a]) await cluster.kill(one);
+  await pause(45_000);
+  await (await rig.recoverElsewhere(true)).node.close();
+  for (const name of objects.keys()) if (name.includes(timeline + part)) objects.delete(name);
+  destination.fault = () => null;
+  await untilWaiting(kind === "running" ? [a, b] : [await rig.start("a")], "LOG_LOST");
+});
+
+test("successor: a live group that loses its timeline is not stopped by a clone's", async () => {
+  const { destination, a, recoverElsewhere } = await group({ recoveryWaitMs: 33_000 });
+  const { objects } = destination;
+  await a.run("set", "k", "2");
+  await caughtUp(a);
+  await recoverElsewhere(true);
+  for (const name of objects.keys()) if (name.includes(statusOf(a).timeline)) objects.delete(name);
+  await until(() => eventsOf(a).includes("backup-new-timeline"));
+  expect(await a.run("set", "k", "3")).toBe("+OK\r\n");
+});
+
+test.each([false, true])(
+  "recover: it refuses until the group has stopped writing (ignoring the backup: %s)",
+  async (ignoresBackup) => {
+    const { destination, recoverElsewhere } = await group();
+    const attempt = () => recoverElsewhere(ignoresBackup, { recoveryWaitMs: 33_000 });
+    await expect(attempt()).rejects.toThrow(/RECOVERY_STILL_WRITING.*node a/);
+    destination.fault = () => "down";
+    expect(await (await attempt()).run("get", "k")).toContain("recovered");
   },
 );
 

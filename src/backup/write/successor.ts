@@ -47,18 +47,25 @@ export async function successorBeside(
 }
 
 /**
- * @param head - The head of the group's own timeline.
+ * @param head - The head of the group's own timeline, or the reason why it cannot be read.
  * @returns a node that has continued the group's history in a later generation, or null.
  * @throws DESTINATION_*, KEK_*.
  */
 export async function successorIn(
   replica: BackupReplica,
   reader: Reader,
-  head: ReadRecord,
+  head: ReadRecord | StrongroomError | null,
 ): Promise<Author | null> {
   const { node } = replica;
   const row = readTimelineRow(replica);
   if (node.cluster === null || isRecovering(node) || typeof row === "string") return null;
+  if (head === null || head instanceof StrongroomError) {
+    // The successor's operator may have deleted the timeline, which begins with its keys.
+    const isDeleted =
+      row.writerEpoch > 0 && (head === null || head.code === "BACKUP_OBJECT_MISSING");
+    const own = { group: node.cluster.root.place.group, timeline: row.timeline };
+    return isDeleted ? successorBeside(replica, reader, own, Number.NEGATIVE_INFINITY) : null;
+  }
   const beside = () => successorBeside(replica, reader, head.header, head.content.timeMs);
   if (head.header.writerEpoch <= row.writerEpoch) return beside();
   const author = await readAuthor(reader, head).catch((error) => {

@@ -36,6 +36,9 @@ const ahead = (
   return { kind: "diverged", reason: new StrongroomError("BACKUP_AHEAD", detail), ...proof };
 };
 
+const superseded = (successor: Author | null): TimelineMatch | null =>
+  successor === null ? null : ahead("a recovery has continued the backup", { successor });
+
 export const lost = (detail: string): TimelineMatch => {
   return { kind: "diverged", reason: new StrongroomError("BACKUP_TIMELINE_LOST", detail) };
 };
@@ -102,7 +105,7 @@ export async function matchTimeline(replica: BackupReplica, reader: Reader, grou
     if (row !== "none") head = await readHead(reader, { group, timeline: row.timeline });
   } catch (error) {
     if (!isUnreadable(error)) throw error;
-    return lost(error.message);
+    return superseded(await successorIn(replica, reader, error)) ?? lost(error.message);
   }
   // The head may come from a later leader, whose entries this node has not applied yet.
   await replica.log.barrier();
@@ -111,8 +114,8 @@ export async function matchTimeline(replica: BackupReplica, reader: Reader, grou
     const other = await otherWriter(replica, reader, head);
     if (other !== null) return ahead(other.about);
   }
-  const successor = head === null ? null : await successorIn(replica, reader, head);
-  if (successor !== null) return ahead("a recovery has continued the timeline", { successor });
+  const succession = superseded(await successorIn(replica, reader, head));
+  if (succession !== null) return succession;
   const original = head === null ? null : await originalOfClone(replica, reader, head);
   if (original !== null) return ahead(original);
   if (head !== null) return compare(replica, head);

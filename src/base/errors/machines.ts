@@ -121,11 +121,12 @@ export const machineErrors = {
   },
   RECOVERY_STILL_WRITING: {
     retryable: false,
-    what: "another machine is still writing the backup, so the cluster is running without this one",
-    kept: "no data was changed",
+    what: "another node is still writing the backup, so the cluster is running without this one",
+    kept: "the running cluster keeps its data, and the recovered one has not admitted clients",
     todo:
-      "repair the network, or switch the other machines off; if this machine is a copy, or they " +
-      "cannot be stopped, give it another --backup and add --ignore-backup",
+      "stop the other nodes and repeat the command, or let this node rejoin them, on a machine " +
+      "with `cluster join --replace` if `serve` refuses; if this node is a copy, or they cannot " +
+      "be stopped, give it another --backup and add --ignore-backup",
   },
   RECOVERY_UNFINISHED: {
     retryable: false,

@@ -1,7 +1,7 @@
 /**
- * Checks before a recovery that the lost machines have stopped writing the backup. Hazard: machines
- * behind a firewall or a partition look lost, but still have a quorum. To them, the recovered
- * cluster would look like a copy, so both would accept writes from then on.
+ * Checks before and after a recovery that the lost machines are not writing the backup. Hazard:
+ * machines behind a firewall or a partition look lost, but still have a quorum. To them, the
+ * recovered cluster would look like a copy, so both would accept writes from then on.
  * See docs/decisions/0411-backup-as-evidence.md.
  * @module
  */
@@ -19,15 +19,13 @@ import type { Host } from "./host.ts";
 /** @throws RECOVERY_STILL_WRITING, KEK_*. */
 export async function requireSilentBackup(host: Host): Promise<void> {
   const { settings, context, file } = host;
-  if (settings.backup === undefined || file.voters.every((one) => one === file.address)) return;
+  if (settings.backup === undefined) return;
   const objects = openObjectStore(settings.backup, bucketOptionsOf(settings));
   try {
     const own = readKeyringFile(context.disk, settings["data-dir"])?.document;
     if (own === undefined) return;
-    const isRival = ({ historyId, generation, nodeId }: Author): boolean =>
-      historyId === own.historyId &&
-      generation >= own.generation &&
-      nodeId !== file.nodes[file.address];
+    const isRival = ({ historyId, nodeId }: Author): boolean =>
+      historyId === own.historyId && nodeId !== file.nodes[file.address];
     host.say("checking that no other machine is writing the backup");
     const writer = await host.withKeks(({ keks }) =>
       findRunningWriter(keepAliveTime, { objects, primitives: loadPrimitives(), keks }, isRival),

@@ -75,7 +75,8 @@ async function check(host: Host, program: string, lost: string): Promise<void> {
     throw new StrongroomError("ETCD_PROGRAM_MISSING", `${program} lacks the command \`salvage\``);
   if (!isRepeated(file, lost)) await requireLost(host, lost);
   confirmed(host.request.options, warning);
-  if (!isRepeated(file, lost)) await requireSilentBackup(host);
+  const hasOtherVoters = file.voters.some((one) => one !== file.address);
+  if (!isRepeated(file, lost) && hasOtherVoters) await requireSilentBackup(host);
 }
 
 /** Lets the node recover the log and stop, without admitting clients. */
@@ -141,6 +142,8 @@ export async function recoverMachine(host: Host, program: string): Promise<void>
   if (host.file.state !== "renew") return;
   host.say("starting a new etcd, with a new certificate authority");
   await recoverLog(host, program, hasWaited);
+  // Nothing has stopped machines that returned in the meantime, because the recovery could fail.
+  if (host.file.lost !== "none") await requireSilentBackup(host);
   host.update({ state: "member" });
   host.say(`recovered; ${warning}`);
 }

@@ -70,6 +70,7 @@ const refusals = [
   "RECOVERY_BACKUP_AHEAD",
   "RECOVERY_BACKUP_UNCHECKED",
   "RECOVERY_SLOTS_DIFFER",
+  "RECOVERY_STILL_WRITING",
 ] as const;
 const jobsMax = 16;
 /** With a leaked peer key, the directory could show a generation that has no successor. */

@@ -54,7 +54,7 @@ export class Waiting {
   private readonly log: ClusterLog;
   private readonly parts: ClusterParts;
   private readonly shared: GroupDocument;
-  private readonly checkBackup: () => Promise<void>;
+  private readonly checkBackup: (ignoresBackup: boolean) => Promise<void>;
   private readonly replacement: StoreReplacement;
   private readonly turns = new TurnQueue();
   private logMatch: LogMatch = "continues";
@@ -62,11 +62,11 @@ export class Waiting {
   private stuck: Error | null = null;
   private reported = "";
 
-  /** @param checkBackup - Throws if the backup may have writes that the replica lacks. */
+  /** @param checkBackup - Throws if the backup speaks against a recovery with this replica. */
   constructor(
     replica: Replica,
     shared: GroupDocument,
-    checkBackup: () => Promise<void>,
+    checkBackup: (ignoresBackup: boolean) => Promise<void>,
     replacement: StoreReplacement,
   ) {
     assert(replica.cluster !== null && replica.node.cluster !== null);
@@ -241,7 +241,7 @@ export class Waiting {
 
   /**
    * Handles `adoptCall`. The node reopens its group when it finds the log open.
-   * @throws RECOVERY_INTERRUPTED, RECOVERY_BACKUP_*, RECOVERY_SLOTS_DIFFER.
+   * @throws RECOVERY_INTERRUPTED, RECOVERY_BACKUP_*, RECOVERY_STILL_WRITING, RECOVERY_SLOTS_DIFFER.
    */
   adopt(order: AdoptionOrder): Promise<void> {
     const { closure, position, generation, replaced, ignoresBackup } = order;
@@ -251,7 +251,7 @@ export class Waiting {
       const isUnchanged = replica.position.index === position.index && replica.contains(position);
       if (this.settledIn !== closure || !isUnchanged)
         throw new StrongroomError("RECOVERY_INTERRUPTED");
-      if (!ignoresBackup) await this.checkBackup();
+      await this.checkBackup(ignoresBackup);
       const givenUpSlots = await claimRecoveredSlots(replica, order.givesUpSlots);
       const before = Math.max(generation, (await shared.read())?.generation ?? 0);
       const { entry, keyring } = await planContinuation(replica);

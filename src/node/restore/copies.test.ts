@@ -3,6 +3,7 @@
 // @module-tag virtual-time
 import { expect, onTestFinished, test } from "vitest";
 import { listTimelines } from "../../backup/read/summary.ts";
+import { eventsOf } from "../../backup/write/testing/rig.ts";
 import { closeAll, recover, TestCluster, untilWaiting } from "../../cluster/testing/nodes.ts";
 import {
   erase,
@@ -222,7 +223,12 @@ test("copies: a clone that recovers in another etcd begins its own timeline", as
   let waitedMs = 0;
   const clock = { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + waitedMs };
   const options = { ...rig.options, recoveryWaitMs: 33_000 };
-  const clone = closing(await elsewhere.start("live", options, { ...rig.deps, clock }));
+  // The recovery would refuse if it could see that the original is writing.
+  const destination = new MemoryObjects((rig.deps.destination as MemoryObjects).objects);
+  destination.fault = () => (eventsOf(clone).includes("log-continued") ? null : "down");
+  const clone = closing(
+    await elsewhere.start("live", options, { ...rig.deps, clock, destination }),
+  );
   await recover(clone, { ignoresBackup: true }, ({ leftMs }) => {
     waitedMs += leftMs;
     return false;
