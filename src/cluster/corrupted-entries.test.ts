@@ -8,6 +8,7 @@ import {
   caughtUp,
   eventsOf,
   examineOnly,
+  replicaOf,
   statusOf,
 } from "../backup/write/testing/rig.ts";
 import { entryHeaderBytes } from "../formats/codec/log-entry.ts";
@@ -54,7 +55,9 @@ class DecayingCluster extends TestCluster {
 async function decayed(encryption: "on" | "off", later: number) {
   const cluster = new DecayingCluster();
   const open = async (name: string) => {
-    const opened = await cluster.open(name, { encryption });
+    // An entry that has been flushed would not be replayed.
+    const rareFlushes = { flushIntervalMs: 600_000, flushBytes: 1 << 20 };
+    const opened = await cluster.open(name, { encryption, ...rareFlushes });
     onTestFinished(() => opened.node.close());
     return opened;
   };
@@ -74,10 +77,18 @@ const cases = [
 
 test.for(cases)("replay: encryption %s, with %i later entries", async ([encryption, later]) => {
   const { cluster, leader, open } = await decayed(encryption, later);
+  expect(leader.node.status().durableIndex).toBeLessThan(cluster.flip.index);
   await cluster.kill(leader);
   const again = await open("a");
   expect(await again.run("get", "k")).toBe("$5\r\nvalue\r\n");
   expect(eventsOf(again)).toContain("log-entry-corrupted");
+});
+
+test("start: a corrupted copy of the store's last entry is not taken for a fork", async () => {
+  const { cluster, leader, open } = await decayed("on", 0);
+  await leader.node.checkpoint();
+  await cluster.kill(leader);
+  expect(eventsOf(await open("a"))).toEqual(["log-entry-corrupted"]);
 });
 
 test("replay: an unencrypted entry is not applied if its only two copies differ", async () => {
@@ -128,8 +139,9 @@ test.for(["data", "control"])("backup: a corrupted %s entry leaves no gap", asyn
 test("proof: a corrupted copy of an entry does not hide its wrapped key", async () => {
   const { cluster, leader } = await decayed("on", 0);
   const { keys } = leader.node;
-  const { keyId, appliedIndex } = await keys.rotate(fresh(), "storage", 0);
-  cluster.flip = { index: appliedIndex, offset: entryHeaderBytes };
+  const { keyId } = await keys.rotate(fresh(), "storage", 0);
+  const index = replicaOf(leader).control.keys.get(keyId)?.created as number;
+  cluster.flip = { index, offset: entryHeaderBytes };
   const { counted } = await keys.proof(keyId);
   expect(counted.find(({ surface }) => surface === "wrap in log entries")?.count).toBe(1);
   cluster.servers.pop();
