@@ -9,10 +9,21 @@ import type { EtcdService } from "./etcd/service.ts";
 import type { EtcdStore, Version } from "./etcd/store.ts";
 import type { Machine } from "./machine.ts";
 import type { Action } from "./operator.ts";
+import type { World } from "./world.ts";
 
 const kinds = ["e/", "e/", "life/", "held/", "leader", "keyring", "lost", "node/", "parts/"];
 /** Twenty minutes, and a year. */
 const aheadMs = [1_200_000, 365 * 86_400_000];
+
+/** Writes a liveness record whose clock is far ahead. @returns its incarnation. */
+export function inventLiveness(store: EtcdStore, prefix: string, world: World): string {
+  const name = world.random.public(16).toString("hex");
+  const addresses = { peerAddress: "attacker:1", clientAddress: "attacker:2" };
+  const clockMs = Math.floor(world.wallMs) + world.pick(aheadMs);
+  const liveness = { nodeId: "x", ...addresses, validMs: 2000, clockMs };
+  store.write(`${prefix}life/${name}`, Buffer.from(JSON.stringify(liveness)));
+  return name;
+}
 
 interface Target {
   readonly store: EtcdStore;
@@ -72,18 +83,7 @@ export const attacks: Readonly<Record<string, Action>> = {
     store.write(`${prefix}e/${index.toString(16).padStart(16, "0")}`, planted);
   }, "e/"),
   "invent a liveness record": attack(({ store, prefix }, { world }) => {
-    const name = world.random.public(16).toString("hex");
-    const addresses = { peerAddress: "attacker:1", clientAddress: "attacker:2" };
-    const liveness = {
-      nodeId: "x",
-      ...addresses,
-      validMs: 2000,
-      clockMs: Math.floor(world.wallMs),
-    };
-    store.write(
-      `${prefix}life/${name}`,
-      Buffer.from(JSON.stringify({ ...liveness, clockMs: liveness.clockMs + world.pick(aheadMs) })),
-    );
+    const name = inventLiveness(store, prefix, world);
     store.write(`${prefix}held/${name}`, Buffer.from("999999"));
     if (world.chance() < 0.5) store.write(`${prefix}leader`, Buffer.from(name));
   }, "life/"),

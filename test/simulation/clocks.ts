@@ -52,7 +52,8 @@ export class Clocks {
     return this.set(this.group.machines, isLikeOutage ? -skewMs : skewMs);
   }
 
-  private set(machines: readonly Machine[], skewMs: number): () => void {
+  /** Corrects all other clocks. @returns a function that corrects these. */
+  set(machines: readonly Machine[], skewMs: number): () => void {
     const fault = ++this.faults;
     this.correct();
     // A time that is already far ahead makes a clock plausible that otherwise is not.

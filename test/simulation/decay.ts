@@ -36,7 +36,7 @@ function holds({ disk }: Machine, { path, mark, from }: Flip): boolean {
 }
 
 /** Afterwards, each store contains the earlier ones. */
-async function flushInTurn(machines: readonly Machine[]): Promise<void> {
+export async function flushInTurn(machines: readonly Machine[]): Promise<void> {
   for (const machine of machines) await command(machine, "checkpoint", (node) => node.checkpoint());
 }
 
@@ -83,7 +83,7 @@ export class Decay {
   }
 
   /** An empty node asks a follower first. */
-  private async flipBeforeSnapshot(group: Group): Promise<void> {
+  async flipBeforeSnapshot(group: Group): Promise<void> {
     const followers = group.machines.filter((one) => !group.leaders.includes(one));
     await flushInTurn([...followers, ...group.leaders]);
     if (followers.length < 2 || !this.cluster.isFaulty) return;
@@ -94,7 +94,7 @@ export class Decay {
   }
 
   /** No earlier base backup has the open segment, so the next one must read it, and fail. */
-  private async flipBeforeBase(group: Group): Promise<void> {
+  async flipBeforeBase(group: Group): Promise<void> {
     const [leader] = group.leaders;
     if (leader === undefined || !this.cluster.plan.hasBackup) return;
     await flushInTurn([leader, ...group.machines.filter((one) => one !== leader)]);
@@ -111,7 +111,7 @@ export class Decay {
   }
 
   /** @returns null if there is no such file, or if no other machine has an intact copy. */
-  private flip(machine: Machine, wanted?: string, only?: string): Flip | null {
+  flip(machine: Machine, wanted?: string, only?: string, offset?: number): Flip | null {
     const { world } = this.cluster;
     if (!machine.group.hasCopyOf(machine) || machine.disk.crashed) return null;
     const files = [...machine.disk.contents()].filter(
@@ -122,7 +122,7 @@ export class Decay {
     if (alike.length === 0) return null;
     const [path, bytes] = world.pick(alike);
     // Much of a small file is padding.
-    const position = world.pick([...bytes.keys()].filter((at) => bytes[at] !== 0));
+    const position = offset ?? world.pick([...bytes.keys()].filter((at) => bytes[at] !== 0));
     const mask = 1 << world.pick([0, 1, 2, 3, 4, 5, 6, 7]);
     machine.note(`bit ${mask} flips in ${path} at offset ${position}`);
     this.cluster.count(`flipped bit in ${kind}`);

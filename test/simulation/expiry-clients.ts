@@ -79,7 +79,9 @@ export class ExpiryClients {
     while (cluster.isFaulty) {
       await cluster.world.sleep(cluster.world.between(0, 1500));
       const stalls = cluster.world.chance() < stallShare;
-      running.push(this.hold(stalls).catch((error) => cluster.world.fail(error)));
+      running.push(
+        this.hold(stalls ? "other write" : null).catch((error) => cluster.world.fail(error)),
+      );
     }
     await Promise.all(running);
   }
@@ -91,8 +93,8 @@ export class ExpiryClients {
       : this.clients.send(leader, ...command);
   }
 
-  /** @param stalls - True if etcd holds back appends from just before the deadline. */
-  async hold(stalls: boolean): Promise<void> {
+  /** @param stalled - What etcd holds back from just before the deadline. */
+  async hold(stalled: "other write" | "renewal" | null): Promise<void> {
     const { cluster } = this.group;
     const { world } = cluster;
     const commands = world.pick(kinds);
@@ -107,7 +109,9 @@ export class ExpiryClients {
       if (cluster.isFaulty) await this.read(lease, commands);
     });
     await at(-(10 ** world.between(-1, 2.5)));
-    if (cluster.isFaulty && stalls) reads.push(this.readInStall(lease, commands));
+    if (cluster.isFaulty && stalled === "other write")
+      reads.push(this.readInStall(lease, commands));
+    else if (stalled === "renewal") await this.renewInStall(lease, commands);
     else if (cluster.isFaulty && world.chance() < 0.7) await this.renew(lease, commands);
     await Promise.all(reads);
   }
@@ -124,6 +128,20 @@ export class ExpiryClients {
     await world.sleep(lateMs);
     if (cluster.isFaulty) await this.read(lease, commands);
     await pending;
+  }
+
+  /** Reads the key after its deadline, both before and after its renewal is applied. */
+  private async renewInStall(lease: Lease, commands: Commands): Promise<void> {
+    const { cluster, home } = this.group;
+    const { world } = cluster;
+    const lateMs = lease.latestEndMs - world.wallMs + 100;
+    world.note("A RENEWAL STALLS");
+    home.appendsStalledUntilMs = world.nowMs + lateMs + 100;
+    const pending = this.renew(lease, commands);
+    await world.sleep(lateMs);
+    await this.read(lease, commands);
+    await pending;
+    await this.read(lease, commands);
   }
 
   private async renew(lease: Lease, commands: Commands): Promise<void> {

@@ -29,6 +29,10 @@ export interface Plan {
   readonly hasDecay: boolean;
   /** True if the cluster is founded without encryption, and then migrated. */
   readonly hasMigration: boolean;
+  /** True if the run begins with `playTimeScenes`. */
+  readonly hasTimeScenes: boolean;
+  /** The same for `playDecayScenes`. */
+  readonly hasDecayScenes: boolean;
   readonly faultsMs: number;
   readonly quotaBytes: number;
   /** Size of the largest value. */
@@ -78,6 +82,8 @@ export function drawPlan(world: World, seed: number): Plan {
     hasPoison: hasPoisonIn(seed),
     hasSearch: hasSearchIn(seed),
     hasDecay: hasDecayIn(seed),
+    hasDecayScenes: hasDecayIn(seed) && mode === "faults",
+    hasTimeScenes: seed % 10 === 0 && !hasBackup && !hasHomes,
     faultsMs: Math.round(world.between(8000, hasHomes ? 16_000 : 25_000)),
     quotaBytes: mode === "space" && isLarge ? 2 << 20 : 2 ** 31,
     bulkBytes: isLarge ? 30_000 : world.pick([100, 6000]),

@@ -9,6 +9,7 @@ import { backupActions } from "./backup/actions.ts";
 import { addGuests, checkBackups } from "./backup/checks.ts";
 import { Clients, secret } from "./clients.ts";
 import { Cluster } from "./cluster.ts";
+import { playDecayScenes } from "./decay-scenes.ts";
 import { encrypt, migrateDuringFaults, restartWith } from "./encryption.ts";
 import { ExpiryClients } from "./expiry-clients.ts";
 import { disasters, faults, riskyDisasters, spaceFaults } from "./faults.ts";
@@ -27,6 +28,7 @@ import { drawPlan, type Mode, modeOf } from "./plan.ts";
 import { QueueClients } from "./queue-clients.ts";
 import { SearchClients } from "./search-clients.ts";
 import { replaceSockets } from "./sockets.ts";
+import { playTimeScenes } from "./time-scenes.ts";
 import { Finding, type Trace, World } from "./world.ts";
 
 interface Outcome {
@@ -163,7 +165,9 @@ async function runWithOneEtcd(cluster: Cluster, clients: Clients[]): Promise<voi
     if (process !== null && node !== null) await world.ask(process, () => node.checkpoint(), 5000);
   // A restored copy runs at a later time, at which its keys could not be compared.
   const leases = plan.hasBackup ? [] : groups.map((one, n) => new ExpiryClients(one, clients[n]));
-  if (world.chance() < 0.3) await leases.at(0)?.hold(true);
+  if (world.chance() < 0.3) await leases.at(0)?.hold("other write");
+  if (plan.hasTimeScenes) await playTimeScenes(groups[0], clients[0], leases[0]);
+  if (plan.hasDecayScenes) await playDecayScenes(groups[0], clients[0]);
   const working = clients.flatMap((one) =>
     Array.from({ length: clientsPerGroup }, () => one.work()),
   );

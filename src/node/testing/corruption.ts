@@ -36,31 +36,36 @@ export function rotStore(disk: MemoryDisk, bytesMin = largeBytes, every = 1): vo
   }
 }
 
+/** The frames of the records that are about as long as a value of this size. */
+export function* recordsOfSize(disk: MemoryDisk, valueBytes: number) {
+  for (const [path, bytes] of disk.contents()) {
+    const number = Number(/\/store\/(\d+)\.segment$/.exec(path)?.[1] ?? 0);
+    for (let at = blockBytes; number > 0 && at + frameHeaderBytes < bytes.length; ) {
+      const length = bytes.readUInt32BE(at);
+      if (length > valueBytes && length < valueBytes + 200)
+        yield { path, number, bytes, at, length };
+      at = length === 0 ? alignUp(at + 1) : at + frameHeaderBytes + length;
+    }
+  }
+}
+
 /**
  * Flips a bit in each record that is about as long as a value of this size.
  * @param isForged - Also correct the checksum, as an attacker would.
  * @returns the number of such records.
  */
 export function corruptValue(disk: MemoryDisk, valueBytes: number, isForged = false): number {
-  let found = 0;
-  for (const [path, bytes] of disk.contents()) {
-    const number = Number(/\/store\/(\d+)\.segment$/.exec(path)?.[1] ?? 0);
-    for (let at = blockBytes; number > 0 && at + frameHeaderBytes < bytes.length; ) {
-      const length = bytes.readUInt32BE(at);
-      if (length > valueBytes && length < valueBytes + 200) {
-        found++;
-        const crc = bytes.readUInt32BE(at + 4);
-        bytes[at + (length >> 1)] ^= 1;
-        disk.rot(path, at + (length >> 1));
-        const synced = frameSyncedThrough(bytes, at);
-        if (isForged) writeFrameHeader(bytes, at, length, fileSeed(number), at, synced);
-        const change = crc ^ bytes.readUInt32BE(at + 4);
-        for (let n = 0; n < 4; n++) disk.rot(path, at + 7 - n, (change >>> (8 * n)) & 0xff);
-      }
-      at = length === 0 ? alignUp(at + 1) : at + frameHeaderBytes + length;
-    }
+  const found = [...recordsOfSize(disk, valueBytes)];
+  for (const { path, number, bytes, at, length } of found) {
+    const crc = bytes.readUInt32BE(at + 4);
+    bytes[at + (length >> 1)] ^= 1;
+    disk.rot(path, at + (length >> 1));
+    const synced = frameSyncedThrough(bytes, at);
+    if (isForged) writeFrameHeader(bytes, at, length, fileSeed(number), at, synced);
+    const change = crc ^ bytes.readUInt32BE(at + 4);
+    for (let n = 0; n < 4; n++) disk.rot(path, at + 7 - n, (change >>> (8 * n)) & 0xff);
   }
-  return found;
+  return found.length;
 }
 
 /** A disk on which the record of the key "bad" is corrupted. */
