@@ -31,7 +31,9 @@ class Socket extends EventEmitter {
   private readonly world: World;
   readonly actor: Actor;
   private out: { readonly pipe: Pipe; readonly other: Socket } | null = null;
-  private isClosed = false;
+  destroyed = false;
+  /** The same at both ends, and different for each connection. */
+  session = 0;
   private readonly killed = (): void => this.destroy();
 
   constructor(world: World, actor: Actor) {
@@ -44,35 +46,40 @@ class Socket extends EventEmitter {
   join(other: Socket, network: Network): void {
     const link = network.link(this.actor.name, other.actor.name);
     this.out = { pipe: new Pipe(link, other.actor), other };
-    if (this.isClosed) this.send(0, () => other.destroy());
+    if (this.destroyed) this.send(0, () => other.destroy());
   }
 
   send(bytes: number, arrive: (other: Socket) => void): void {
     const { out } = this;
-    out?.pipe.send(bytes + headerBytes, () => out.other.isClosed || arrive(out.other));
+    out?.pipe.send(bytes + headerBytes, () => out.other.destroyed || arrive(out.other));
   }
 
   setNoDelay(): void {}
 
-  write(bytes: Buffer): void {
-    if (this.isClosed || this.actor.mayThrow()) return;
+  exportKeyingMaterial(bytes: number, _label: string, context: Buffer): Buffer {
+    return Buffer.alloc(bytes, `${this.session} ${context}`);
+  }
+
+  write(bytes: Buffer, written?: () => void): void {
+    if (this.destroyed || this.actor.mayThrow()) return;
     this.world.record(bytes);
     for (let at = 0; at < bytes.length; at += 2 * packetBytes) {
       const piece = Buffer.from(bytes.subarray(at, at + 2 * packetBytes));
       this.send(piece.length, (other) => other.emit("data", piece));
     }
+    if (written !== undefined) this.world.after(0, written, this.actor);
   }
 
   destroySoon(): void {
-    if (this.isClosed) return;
-    this.isClosed = true;
+    if (this.destroyed) return;
+    this.destroyed = true;
     this.actor.onKill.delete(this.killed);
     this.send(0, (other) => other.destroy());
     this.world.after(0, () => this.emit("close"), this.actor);
   }
 
   destroy(error?: Error): void {
-    if (this.isClosed) return;
+    if (this.destroyed) return;
     this.out?.pipe.discard();
     if (error !== undefined) this.world.after(0, () => this.emit("error", error), this.actor);
     this.destroySoon();
@@ -82,6 +89,7 @@ class Socket extends EventEmitter {
 /** @returns a function that brings the real sockets back. */
 export function replaceSockets(world: World, network: Network): () => void {
   const listeners = new Map<string, Listener>();
+  let sessions = 0;
   const createServer = (options: ServerOptions, accept: Listener["accept"]) => {
     const actor = world.current;
     return Object.assign(new EventEmitter(), {
@@ -109,6 +117,8 @@ export function replaceSockets(world: World, network: Network): () => void {
         refuse("wrong key");
         return;
       }
+      server.session = ++sessions;
+      client.session = sessions;
       server.join(client, network);
       client.join(server, network);
       server.send(0, () => client.emit("secureConnect"));
