@@ -144,6 +144,8 @@ export class OutgoingRelay implements Relay, StreamEvents {
 
   message(bytes: Buffer): void {
     if (bytes[0] === toFollower.replies || bytes[0] === toFollower.part) {
+      // The replies are reported once the client has read them, but the type counts as well.
+      this.stream?.consumed(1);
       this.events.replies(bytes.subarray(1), bytes[0] === toFollower.replies);
       return;
     }
