@@ -1,6 +1,13 @@
 // Goal: no value of another node reaches a connection unless it has the right type and range.
 import { expect, test } from "vitest";
-import { decodeAnswered, decodeChanged, decodeSession, encodeAnswered } from "./messages.ts";
+import {
+  decodeAnswered,
+  decodeChanged,
+  decodeDrain,
+  decodeSession,
+  encodeAnswered,
+  encodeDrain,
+} from "./messages.ts";
 
 const json = (value: unknown): Buffer => Buffer.from(JSON.stringify(value));
 const tracking = { mode: "optin", prefixes: ["a"], ignoresOwn: false, caching: true };
@@ -27,4 +34,13 @@ test("relay messages: the leader can name only texts as keys, and a database tha
   expect(() => decodeChanged(Buffer.from("\x03[1]"))).toThrow("PEER_REFUSED");
   expect(decodeAnswered(encodeAnswered(7, 15))).toEqual({ count: 7, db: 15 });
   expect(() => decodeAnswered(encodeAnswered(7, 1000))).toThrow("PEER_REFUSED");
+});
+
+test("relay messages: a command that is given back keeps its size, whatever its bytes", () => {
+  const words = [Buffer.from("blpop"), Buffer.alloc(1000, 1), Buffer.alloc(0), Buffer.of(255)];
+  const message = encodeDrain(words);
+  expect(message.length).toBeLessThan(1100);
+  expect(decodeDrain(message)).toEqual(words);
+  expect(decodeDrain(encodeDrain(null))).toBeNull();
+  expect(() => decodeDrain(message.subarray(0, -1))).toThrow("PEER_REFUSED");
 });

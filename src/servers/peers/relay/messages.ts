@@ -7,7 +7,7 @@
 //                    answered  1 | number of `commands` messages u32 | database u16
 //                    part      2 | parts of replies; more follows
 //                    changed   3 | names of changed keys in JSON, one character per byte; null: all
-//                    drain     4 | null or a command's words, as in `changed`; needs `canDrain`
+//                    drain     4 | a command, if any: (length u32 | word)*; needs `canDrain`
 //
 // The first message of the leader is `answered` for 0 messages: it accepts the client.
 /**
@@ -32,7 +32,6 @@ export const endedHead = Uint8Array.of(toLeader.ended);
 export const repliesHead = Uint8Array.of(toFollower.replies);
 export const partHead = Uint8Array.of(toFollower.part);
 export const changedHead = Uint8Array.of(toFollower.changed);
-const drainHead = Uint8Array.of(toFollower.drain);
 
 export function encodeAnswered(count: number, db: number): Buffer {
   const bytes = Buffer.allocUnsafe(7);
@@ -85,15 +84,26 @@ export function decodeChanged(message: Buffer): string[] | null {
 }
 
 export function encodeDrain(unfinished: readonly Buffer[] | null): Buffer {
-  const words = unfinished?.map((word) => word.toString("latin1")) ?? null;
-  return Buffer.concat([drainHead, Buffer.from(JSON.stringify(words))]);
+  const words = unfinished ?? [];
+  const message = Buffer.allocUnsafe(words.reduce((sum, { length }) => sum + 4 + length, 1));
+  let at = message.writeUInt8(toFollower.drain);
+  for (const word of words) {
+    at = message.writeUInt32BE(word.length, at);
+    at += word.copy(message, at);
+  }
+  return message;
 }
 
-/** @throws PEER_REFUSED; SyntaxError if it is not JSON. */
+/** @returns views into the message. @throws PEER_REFUSED; RangeError if it is too short. */
 export function decodeDrain(message: Buffer): Buffer[] | null {
-  const words = decodeChanged(message);
-  if (words?.length === 0) throw refused("commands");
-  return words?.map((word) => Buffer.from(word, "latin1")) ?? null;
+  const words: Buffer[] = [];
+  for (let at = 1; at < message.length; ) {
+    const end = at + 4 + message.readUInt32BE(at);
+    if (end > message.length) throw refused("commands");
+    words.push(message.subarray(at + 4, end));
+    at = end;
+  }
+  return words.length > 0 ? words : null;
 }
 
 /** @throws PEER_REFUSED; RangeError if the message is too short. */
