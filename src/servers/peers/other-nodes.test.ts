@@ -74,12 +74,25 @@ test("other nodes: a change that a node has not confirmed fails, and is audited"
   const { pair, ask, admin, worker } = await group();
   pair.beforeCall = failing("PEER_UNREACHABLE");
   for (const line of ["client pause 0", "config set timeout 9", "client kill type pubsub"])
-    expect(await ask(admin, line)).toMatch(/^-ERR node b has not confirmed/);
+    expect(await ask(admin, line, 2100)).toMatch(/^-ERR node b has not confirmed/);
   expect(worker.connection.closed).toBe(false);
   using about = vi.spyOn(PendingAudit.prototype, "about");
-  expect(await ask(admin, "client kill user default")).toMatch(/^-ERR node b/);
+  expect(await ask(admin, "client kill user default", 2100)).toMatch(/^-ERR node b/);
   expect(about).toHaveBeenCalledWith([{ subject: "user default", detail: { connections: 1 } }]);
   expect(worker.connection.closed).toBe(true);
+});
+
+test("other nodes: a change does not fail because of a node that restarts", async () => {
+  const { pair, ask, admin } = await group();
+  const { members } = pair.views[0];
+  pair.beforeCall = failing("PEER_UNREACHABLE");
+  expect(await ask(admin, "config set timeout 9", 500)).toBe("");
+  members[1] = { ...members[1], alive: false };
+  expect(await ask(admin, "ping", 100)).toBe("+OK\r\n+PONG\r\n");
+  members[1] = { ...members[1], alive: true, index: undefined };
+  expect(await ask(admin, "config set timeout 9", 2100)).toMatch(/^-ERR node b/);
+  pair.beforeCall = () => Promise.reject(new StrongroomError("PEER_UNREACHABLE", "ECONNREFUSED"));
+  expect(await ask(admin, "config set timeout 9")).toBe("+OK\r\n");
 });
 
 test("other nodes: the clients of an older version are reached through their copies", async () => {

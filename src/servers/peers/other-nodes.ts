@@ -6,7 +6,8 @@
  */
 import { isStrongroomError } from "../../base/errors.ts";
 import { withTimeout } from "../../base/timeout.ts";
-import { systemScheduler } from "../../platform/process/scheduler.ts";
+import { waitUntil } from "../../base/wait-until.ts";
+import { keepAliveTime, systemScheduler } from "../../platform/process/scheduler.ts";
 import type { ClusterView } from "../../replica/api/peer-api.ts";
 import type { PeerCall } from "../../replica/api/peer-call.ts";
 import type { Peers } from "../../replica/api/peers.ts";
@@ -15,6 +16,8 @@ import type { Answers, OtherNodes } from "../redis/cluster-api.ts";
 
 const reportMsMax = 2000;
 const changeMsMax = 5000;
+/** A stopping node closes its peer port shortly before it leaves the group, and has no clients. */
+const leaveWait = { pollMs: 20, deadlineMs: 2000 } as const;
 
 /** The reports of one kind, which run one after another. */
 interface Rounds {
@@ -62,15 +65,24 @@ export class OtherNodeCalls implements OtherNodes {
     return [...byId.values()];
   }
 
-  change<Request, Result>(
+  async change<Request, Result>(
     call: PeerCall<never, Request, Result>,
     request: Request,
     nodeIds?: readonly string[],
   ): Promise<Answers<Result>> {
     const members = this.members.filter(({ nodeId }) => nodeIds?.includes(nodeId) ?? true);
-    return collect(members, (member) =>
+    const answers = await collect(members, (member) =>
       this.peers.atNode(member, call, request, { timeoutMs: changeMsMax }),
     );
+    const open = () => [...answers.failures].filter((failure) => this.mayServe(...failure));
+    await waitUntil(keepAliveTime, leaveWait, () => open().length === 0);
+    return { ...answers, failures: new Map(open()) };
+  }
+
+  /** False if the node of a failed call has left, or has opened neither its store nor its port. */
+  private mayServe(id: string, reason: string): boolean {
+    const member = this.members.find(({ nodeId }) => nodeId === id);
+    return member !== undefined && (member.index !== undefined || !reason.includes("ECONNREFUSED"));
   }
 
   report<Request, Result>(
