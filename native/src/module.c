@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 /* Must match src/platform/native/native.ts, which refuses an addon of another version. */
-#define ADDON_VERSION 24
+#define ADDON_VERSION 25
 
 static void state_free(napi_env env, void *data, void *hint) {
   (void)env;
@@ -54,6 +54,7 @@ NAPI_MODULE_INIT() {
       {"socketsOpen", sockets_open},       {"tlsContext", tls_context_new},
       {"socketsSecure", sockets_secure},   {"socketsTlsBytes", sockets_tls_bytes},
       {"socketsWatch", sockets_watch},     {"socketsClose", sockets_close},
+      {"socketsShutdown", sockets_shutdown},
       {"socketsReceive", sockets_receive}, {"socketsSendMany", sockets_send_many},
       {"socketsSend", sockets_send},       {"socketsDescriptor", sockets_descriptor},
       {"socketsListen", sockets_listen},   {"socketsAccept", sockets_accept},

@@ -183,6 +183,20 @@ napi_value sockets_watch(napi_env env, napi_callback_info info) {
   return int_value(env, set_watch(sockets, place, watch));
 }
 
+/* socketsShutdown(slot): ends the output after the data sent. The socket can still receive. */
+napi_value sockets_shutdown(napi_env env, napi_callback_info info) {
+  struct call call;
+  uint32_t place;
+  if (!call_begin(&call, env, info, 1)) return NULL;
+  struct sockets *sockets = call_sockets(&call);
+  if (sockets == NULL) return NULL;
+  struct slot *slot = call_slot(&call, 0, sockets, &place);
+  if (slot == NULL) return NULL;
+  tls_shutdown(slot->tls);
+  shutdown(slot->fd, SHUT_WR);
+  return NULL;
+}
+
 /* socketsClose(slot, orderly): closes a socket. `orderly` shuts the stream down after the data
  * sent. */
 napi_value sockets_close(napi_env env, napi_callback_info info) {

@@ -179,12 +179,18 @@ size_t tls_buffer_bytes(const struct tls *tls) {
   return bytes + (tls->is_incomplete ? MESSAGE_BYTES_MAX : 0);
 }
 
+void tls_shutdown(struct tls *tls) {
+  if (tls == NULL || !tls->is_established || tls->wire.error != 0) return;
+  SSL_shutdown(tls->ssl);
+  clear_errors();
+  wire_flush(&tls->wire);
+}
+
 void tls_close(struct tls *tls, bool orderly) {
   if (tls == NULL) return;
   struct wire *wire = &tls->wire;
   if (orderly && tls->is_established && wire->error == 0) {
-    SSL_shutdown(tls->ssl);
-    wire_flush(wire);
+    tls_shutdown(tls);
     /* An unread close_notify would make close(2) reset the connection and discard the replies. */
     if (!tls->has_ended) wire_receive(wire, TLS_BATCH_BYTES);
     wire->shared->input_end = 0;

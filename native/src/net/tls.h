@@ -69,6 +69,8 @@ int32_t tls_receive(struct tls *tls, uint8_t *to, size_t room);
 int32_t tls_send(struct tls *tls, const uint8_t *data, size_t length);
 /* An estimate of the connection's buffers, including OpenSSL's. It is usually 0 when idle. */
 size_t tls_buffer_bytes(const struct tls *tls);
+/* Sends close_notify. The connection can still receive. Accepts NULL. */
+void tls_shutdown(struct tls *tls);
 /* Frees the connection, but leaves its socket open. Accepts NULL. */
 void tls_close(struct tls *tls, bool orderly);
 

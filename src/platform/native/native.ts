@@ -227,6 +227,8 @@ export interface NativeSocketCalls {
    * reported.
    */
   socketsWatch(slot: number, what: number): number;
+  /** Ends the output after the bytes that were sent. The socket can still receive. */
+  socketsShutdown(slot: number): void;
   /** @param orderly - If 1, the stream is ended only after all sent bytes have been delivered. */
   socketsClose(slot: number, orderly: number): void;
   /**
@@ -355,7 +357,7 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
   pageOffset(bytes: Uint8Array): number;
 }
 
-const version = 24;
+const version = 25;
 
 /** "-musl" if this process uses the C library of Alpine Linux, which needs its own build. */
 function librarySuffix(): string {

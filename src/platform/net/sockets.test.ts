@@ -144,7 +144,7 @@ test("sockets: no argument causes an access outside the given buffers", () => {
   );
   const names = [
     ...(["socketsOpen", "socketsWatch", "socketsClose", "socketsReceive"] as const),
-    ...(["socketsSendMany", "socketsSend", "socketsDescriptor"] as const),
+    ...(["socketsSendMany", "socketsSend", "socketsDescriptor", "socketsShutdown"] as const),
     ...(["socketsAccept", "socketsNames"] as const),
   ];
   const property = fc.property(

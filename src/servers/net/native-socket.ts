@@ -193,6 +193,10 @@ export class NativeTransport implements Transport, SocketEvents, Sender {
     if (!this.ending) this.socket.watchReading(true);
   }
 
+  halfClose(): void {
+    if (!this.socket.closed) this.shared.sockets.calls.socketsShutdown(this.socket.place);
+  }
+
   end(): void {
     if (this.ending) return;
     this.ending = true;

@@ -195,6 +195,10 @@ export class SocketTransport implements Transport {
     if (!this.ending) this.socket.resume();
   }
 
+  halfClose(): void {
+    this.socket.end();
+  }
+
   end(): void {
     if (this.ending) return;
     this.ending = true;

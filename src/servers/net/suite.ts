@@ -29,6 +29,31 @@ export function suite(name: string, way: Options): void {
     order(name, rig);
     bounds(name, rig);
     ends(name, rig);
+    stops(name, rig);
+  });
+}
+
+function stops(name: string, rig: Rig): void {
+  test(`${name}: at a stop, a slow reader that keeps sending gets all its replies`, async () => {
+    const socket = await rig.open();
+    const value = "v".repeat(1 << 20);
+    await exchange(socket, encode("SET", "k", value), "+OK\r\n");
+    const [connection] = rig.listening.redis.clients.values();
+    socket.write(encode("GET", "k"));
+    await until(() => connection.totals.commands === 2);
+    // The first check must not find that the client has already been silent for long.
+    connection.activeMs = Number.POSITIVE_INFINITY;
+    connection.finish();
+    const { reads } = rig.listening.redis.stats;
+    socket.write("PING\r\n");
+    await until(() => rig.listening.redis.stats.reads > reads);
+    connection.activeMs = 0;
+    using _finishing = setInterval(() => connection.finish(), 1);
+    await pause(20);
+    socket.write("PING\r\n");
+    expect((await read(socket, Number.POSITIVE_INFINITY)).length).toBe(value.length + 12);
+    socket.destroy();
+    await until(() => rig.clients === 0);
   });
 }
 

@@ -57,6 +57,8 @@ export interface Transport {
   acknowledge?(): void;
   pause(): void;
   resume(): void;
+  /** Ends the output, all of which must have been sent, and keeps reading. */
+  halfClose?(): void;
   /** Closes the socket after all flushed bytes are sent. */
   end(): void;
   destroy(): void;

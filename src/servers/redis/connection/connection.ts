@@ -39,8 +39,8 @@ import { WaitState } from "./wait-state.ts";
 import { blockedBytesMax, WaitingInput } from "./waiting-input.ts";
 
 /**
- * How long a stopping node keeps a connection open after its last reply. A command that arrives
- * after the close resets the connection, which can discard replies (RFC 9112, section 9.6).
+ * How long a stopping node keeps a silent connection open after its last reply. A command that
+ * arrives after the close resets the connection, which discards replies (RFC 9112, section 9.6).
  */
 const lingerMs = 100;
 
@@ -65,6 +65,8 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
   private isRevoked = false;
   /** True once the node is stopping, so that further input is discarded. */
   private isFinishing = false;
+  private hasDiscardedInput = false;
+  private isHalfClosed = false;
   /** True while a blocking command is on its way from one leader to the next. */
   private isRepeating = false;
   private parsing = false;
@@ -177,6 +179,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
   /** Processes bytes from the socket. They are valid during the call. */
   receive(chunk: Buffer, start: number, end: number): void {
     this.ahead.received();
+    this.hasDiscardedInput = this.isFinishing;
     if (this.closed || this.isFinishing) return;
     this.totals.reads++;
     this.totals.inputBytes += end - start;
@@ -330,9 +333,20 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
     this.isFinishing = true;
     const { wait } = this;
     const waitsLong = wait.isUnbounded || wait.kind === "client-pause" || this.isRepeating;
-    const hasLingered = this.listens || this.server.nowMs - this.activeMs >= lingerMs;
-    const isDone = wait.isRunning && this.idle && hasLingered;
-    if (isDone || waitsLong || this.lastCommand === "shutdown") this.closeAfterReplies();
+    if (waitsLong || this.listens || this.lastCommand === "shutdown") this.closeAfterReplies();
+    else if (wait.isRunning && this.idle && this.output.unreadBytes === 0) this.linger();
+  }
+
+  /** A client that is still sending must close the connection itself, once it has read the end. */
+  private linger(): void {
+    if (!this.hasDiscardedInput) {
+      if (this.server.nowMs - this.activeMs >= lingerMs) this.closeAfterReplies();
+    } else if (this.transport.halfClose === undefined) this.closeAfterReplies();
+    else if (!this.isHalfClosed) {
+      this.isHalfClosed = true;
+      this.writer.close();
+      this.transport.halfClose();
+    }
   }
 
   wake(): void {
