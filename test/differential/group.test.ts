@@ -207,7 +207,7 @@ compare("INFO counts each command once", async (admin, clients) => {
   await untilShown(admin, "cmdstat_subscribe:calls=3");
   const info = await say(admin, "info everything");
   const fields =
-    /^(cmdstat_(get|set|incr|echo|eval|multi|exec):|errorstat|keyspace_|pubsub_c|watching|total_err).*/gm;
+    /^(cmdstat_(get|set|incr|echo|eval|multi|exec):|errors|keyspace_|pubsub_c|watch|total_err).*/gm;
   return info
     .replace(/usec=\d+,usec_per_call=[\d.]+,|,slowlog.*/g, "")
     .match(fields)
