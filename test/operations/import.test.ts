@@ -64,19 +64,21 @@ async function says(child: Process, text: string): Promise<void> {
  * approximate trims with ACKED.
  */
 const diverging = /^bitfield .* fail |^(?=.* ~ )(?=.* acked)/is;
+/** FLUSHALL makes Redis abort a snapshot that it is sending. */
+const unsafeInSnapshot = new RegExp(`${diverging.source}|^flushall`, diverging.flags);
 
 /** Sends random commands to Redis, in two databases. */
-async function write(choices: Choices, count: number): Promise<void> {
+async function write(choices: Choices, count: number, omitted = diverging): Promise<void> {
   await source.call("SELECT", choices.of(["0", "5"]));
   const commands = choices.list(count, () => randomCommand(choices));
-  const replicated = commands.filter((command) => !diverging.test(command.join(" ")));
+  const replicated = commands.filter((command) => !omitted.test(command.join(" ")));
   await Promise.all(replicated.map((command) => source.send(command)));
 }
 
 /** Takes about two seconds. The commands do not depend on the speed of the machine. */
-async function writeSlowly(choices: Choices): Promise<void> {
+async function writeSlowly(choices: Choices, omitted = diverging): Promise<void> {
   for (let round = 0; round < 80; round++) {
-    await write(choices, 50);
+    await write(choices, 50, omitted);
     await pause(20);
   }
 }
@@ -104,7 +106,10 @@ test.each([
   await source.call("CONFIG", "SET", "repl-diskless-sync", diskless);
   await write(choices, 5000);
   let following = importer(url, "--flush");
-  await Promise.all([says(following, "follows the source"), writeSlowly(choices)]);
+  await Promise.all([
+    says(following, "follows the source"),
+    writeSlowly(choices, unsafeInSnapshot),
+  ]);
   for (let kills = 0; kills < 3; kills++) {
     const killMs = choices.below(1500);
     const writing = writeSlowly(choices);
