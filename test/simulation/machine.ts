@@ -331,7 +331,7 @@ export class Machine {
     const { replica } = process;
     if (replica === null) return;
     this.group.clocks.check(this, replica.machine.timeMs);
-    cluster.destination?.observe(process);
+    cluster.destination?.observe(process, cluster.decay.isCorrupted(this));
     const { durable } = replica.store;
     if (durable === this.checked || durable.appliedIndex === 0) return;
     this.checked = durable;
