@@ -18,7 +18,8 @@ import { isClusterEnabled } from "./identity.ts";
 const wordsBytesMax = 1 << 20;
 
 /** One node's part of a command. `commands/peer-calls.ts` lists all of them. */
-interface GroupCall<Request, Result> extends PeerCall<ServerContext, Request, Awaited<Result>> {
+export interface GroupCall<Request, Result>
+  extends PeerCall<ServerContext, Request, Awaited<Result>> {
   readonly here: (server: ServerContext, request: Request) => Result;
 }
 

@@ -2,6 +2,7 @@
  * The parts of server commands that a node runs for the other nodes of its group.
  * @module
  */
+import type { GroupCall } from "../group-calls.ts";
 import { aclLogCall, aclLogResetCall } from "./administration/acl/log.ts";
 import { configSetCall, resetStatsCall, rewriteCall } from "./administration/config.ts";
 import { killCall, killCopiesCall } from "./connection/client/kill.ts";
@@ -12,7 +13,7 @@ import { infoCall } from "./introspection/info/group.ts";
 import { histogramsCall, latencyResetCall, spikesCall } from "./introspection/latency.ts";
 import { slowLogCall, slowLogResetCall } from "./introspection/slowlog.ts";
 
-export const groupCalls = [
+export const groupCalls: readonly GroupCall<never, unknown>[] = [
   aclLogCall,
   aclLogResetCall,
   configSetCall,
