@@ -45,6 +45,11 @@ const warmUpSeconds = 2;
 interface ApplicationOptions extends CompareOptions {
   /** Operations per second at which latency is measured, or 0 to skip that. */
   readonly rate: number;
+  /**
+   * Loads the commits at the same time, without Valkey and followers. They then share the machine's
+   * changes of speed, which otherwise hide a difference of a few percent.
+   */
+  readonly together: boolean;
 }
 
 interface Result {
@@ -97,8 +102,8 @@ async function saturate(deployment: Deployment, load: ApplicationLoad, seconds: 
   const errors = text(client.stderr);
   try {
     await sleep(connectMs);
+    const before = await callsOf(deployment, commands[0]);
     const result = await timed(deployment, async () => {
-      const before = await callsOf(deployment, commands[0]);
       await sleep(seconds * 1000);
       return (await callsOf(deployment, commands[0])) - before;
     });
@@ -131,7 +136,7 @@ async function prepare(deployment: Deployment, { before, subscribers = 0 }: Appl
 async function compareLoad(
   deployments: readonly Deployment[],
   load: ApplicationLoad,
-  { rounds, seconds, rate }: ApplicationOptions,
+  { rounds, seconds, rate, together }: ApplicationOptions,
 ): Promise<Result[]> {
   const subscribers: TLSSocket[] = [];
   for (const deployment of deployments) {
@@ -141,7 +146,13 @@ async function compareLoad(
   }
   const all = deployments.map((of) => ({ of, results: [] as Result[], ms: [] as number[][] }));
   const turns = Array.from({ length: rounds }, (_, n) => (n % 2 ? all.toReversed() : all)).flat();
-  for (const { of, results } of turns) results.push(await saturate(of, load, seconds));
+  const atOnce = together ? all.length : 1;
+  for (let n = 0; n < turns.length; n += atOnce)
+    await Promise.all(
+      turns.slice(n, n + atOnce).map(async ({ of, results }) => {
+        results.push(await saturate(of, load, seconds));
+      }),
+    );
   if (rate > 0 && load !== bullMq && !load.reconnects)
     for (const { of, ms } of turns)
       ms.push(await latenciesAt(of, commandsFor(of, load), rate, seconds));
@@ -184,7 +195,7 @@ function printMeans(deployments: readonly Deployment[], rows: readonly Result[][
 
 /** @returns Strongroom's rate divided by Valkey's, by the name of the load. */
 export async function compareApplications(nodes: number, options: ApplicationOptions) {
-  const { names, rounds, rate } = options;
+  const { names, rounds, rate, together } = options;
   const loads = applicationLoads.filter(({ name }) => names.length === 0 || names.includes(name));
   const ratios = new Map<string, number>();
   if (loads.length === 0) return ratios;
@@ -195,13 +206,13 @@ export async function compareApplications(nodes: number, options: ApplicationOpt
   const deployments = new Deployments(folder, nodes);
   try {
     await deployments.addStrongroom("strongroom");
-    await deployments.addValkey();
+    if (!together) await deployments.addValkey();
     for (const other of options.beside) await deployments.addStrongroom(basename(other), other);
-    const all = [...deployments.all, ...deployments.all.flatMap(throughFollower)];
+    const all = [...deployments.all, ...(together ? [] : deployments.all.flatMap(throughFollower))];
     const rows: Result[][] = [];
     for (const load of loads) {
       const row = await compareLoad(all, load, options);
-      ratios.set(load.name, row[0].rate / row[1].rate);
+      if (!together) ratios.set(load.name, row[0].rate / row[1].rate);
       if (mainLoads.includes(load)) rows.push(row);
     }
     printMeans(all, rows);

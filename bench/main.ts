@@ -83,6 +83,7 @@ const { values } = parseArgs({
     megabytes: { type: "string", default: "1000" },
     only: { type: "string" },
     seconds: { type: "string" },
+    together: { type: "boolean", default: false },
     appendfsync: { type: "string", default: "always" },
     "cache-bytes": { type: "string" },
     profile: { type: "string" },
@@ -105,7 +106,11 @@ const options: CompareOptions = {
 if (options.profiles.length === 0) throw new Error(`--profile must be ${profiles.join(" or ")}`);
 const parts: Record<string, () => Promise<unknown> | unknown> = {
   applications: async () => {
-    const own = { seconds: Number(values.seconds ?? 1), rate: Number(values.rate) };
+    const own = {
+      seconds: Number(values.seconds ?? 1),
+      rate: Number(values.rate),
+      together: values.together,
+    };
     const panels: Panel[] = [];
     for (const nodes of values.nodes) {
       const ratios = await compareApplications(Number(nodes), { ...options, ...own });
