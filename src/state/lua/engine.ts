@@ -12,7 +12,7 @@ import { globalsIndex, registryIndex } from "./api.ts";
 import { JsonOptions } from "./cjson/options.ts";
 import { addFunctions } from "./host-functions.ts";
 import { heapEnd, imageBytes, type MemoryImage, restoreImage, takeImage } from "./image.ts";
-import { ScriptStopped, type StopReason } from "./imports.ts";
+import { longJump, ScriptStopped, type StopReason } from "./imports.ts";
 import { LuaInstance } from "./instance.ts";
 import { type LibraryState, openLibraries } from "./libraries.ts";
 import { hideGlobals, restoreGlobals } from "./library-globals.ts";
@@ -113,6 +113,8 @@ const stopText = (reason: StopReason): string => {
  */
 function stopReason(error: unknown, thrown: unknown): StopReason | null {
   if (error instanceof ScriptStopped) return error.reason;
+  // Only a corrupted jump buffer lets a Lua error pass every protected call.
+  if (error === longJump) return "crash";
   return isTrap(error) && error !== thrown ? "crash" : null;
 }
 

@@ -19,9 +19,13 @@ export interface MemoryImage {
   readonly fuel: number;
 }
 
-/** End of the heap. All memory beyond it is zero. */
-export function heapEnd({ words }: LuaInstance): number {
-  return words[breakAt >> 2];
+/**
+ * End of the heap. All memory beyond it is zero. An impossible value counts as a full memory, so
+ * that the instance is replaced.
+ */
+export function heapEnd(lua: LuaInstance): number {
+  const end = lua.word(breakAt);
+  return end > lua.stackBase ? Math.min(end, lua.bytes.length) : lua.bytes.length;
 }
 
 export function takeImage(lua: LuaInstance, fuel = 0): MemoryImage {

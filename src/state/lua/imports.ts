@@ -29,12 +29,14 @@ export const depthMax = 2000;
 const protectedDepth = 4;
 
 /** Thrown instead of `longjmp`. Not an Error, because creating one is slow. */
-const longJump = Symbol("longjmp");
+export const longJump = Symbol("longjmp");
 
 /** Used by the imports. It is set only once the module has been instantiated. */
 export interface Instance {
   readonly api: LuaApi;
   readonly bytes: Uint8Array;
+  /** @throws ScriptStopped unless the range lies within `bytes`. */
+  checked(at: number, length: number): number;
   /**
    * Called when the module's fuel counter has dropped below 0, to `left`. Refills the counter.
    * @throws ScriptStopped
@@ -79,6 +81,8 @@ export function importsFor(instance: Instance): object {
     env: {
       ...withoutSystem,
       emscripten_memcpy_js(to: number, from: number, bytes: number): void {
+        instance.checked(from, bytes);
+        instance.checked(to, bytes);
         charge(instance, bytes / luaPrice.bytesPerUnit);
         instance.bytes.copyWithin(to, from, from + bytes);
       },

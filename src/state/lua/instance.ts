@@ -4,6 +4,9 @@
  *
  * Hazard: a Lua error unwinds the TypeScript functions above it like an exception. Code that calls
  * a function of `api` which may fail must not hold state that it still has to restore.
+ *
+ * Hazard: a bug in the interpreter would let a script change any byte of the memory. Every address
+ * and length that comes from the module therefore passes through `checked`.
  * @module
  */
 
@@ -33,12 +36,14 @@ export class LuaInstance implements Instance {
   readonly api: LuaApi;
   /** The instance's entire memory, which is never relocated. */
   readonly bytes: Buffer;
-  readonly words: Int32Array;
+  private readonly words: Int32Array;
   /** The main thread. */
   readonly main: number;
   /** The C stack grows from `stackBase` down to `stackEnd`. The heap begins at `stackBase`. */
   readonly stackBase: number;
   readonly stackEnd: number;
+  /** Length of the string that was last located with `stringAt`, `checkString` or `located`. */
+  length = 0;
   private readonly lengthAt: number;
   private readonly recordAt: number;
   private readonly scratch: number;
@@ -76,7 +81,7 @@ export class LuaInstance implements Instance {
   /** Zeroes all used bytes of the C stack, including this class's buffers. */
   eraseStack(): void {
     const { api, bytes, stackBase } = this;
-    bytes.fill(0, api.stackLow.value - redZoneBytes, stackBase);
+    bytes.fill(0, Math.max(api.stackLow.value - redZoneBytes, 0), stackBase);
     bytes.fill(0, this.stackEnd, this.scratch + this.scratchUsed);
     api.stackLow.value = stackBase;
     this.scratchUsed = 0;
@@ -158,9 +163,24 @@ export class LuaInstance implements Instance {
     this.api.depth.value -= calls;
   }
 
-  /** Length of the string that the last `api` function with a `length` argument returned. */
-  get length(): number {
-    return this.words[this.lengthAt >> 2];
+  /**
+   * Returns `at` if `length` bytes at that address lie within the memory.
+   * @throws ScriptStopped otherwise, with the same effect as an invalid access in the module.
+   */
+  checked(at: number, length: number): number {
+    if (at >= 0 && length >= 0 && at + length <= this.bytes.length) return at;
+    throw new ScriptStopped("crash");
+  }
+
+  /** Reads a signed 32-bit integer. @throws ScriptStopped */
+  word(at: number): number {
+    return this.words[this.checked(at, 4) >> 2];
+  }
+
+  /** Checks a string whose length is stored at `lengthAt`, and sets `length`. @returns `at`. */
+  located(at: number, lengthAt: number): number {
+    this.length = this.word(lengthAt);
+    return this.checked(at, this.length);
   }
 
   /**
@@ -168,12 +188,12 @@ export class LuaInstance implements Instance {
    * to a string.
    */
   stringAt(L: number, index: number): number {
-    return this.api.lua_tolstring(L, index, this.lengthAt);
+    return this.located(this.api.lua_tolstring(L, index, this.lengthAt), this.lengthAt);
   }
 
   /** Address of a string argument. Raises a Lua error for other types. */
   checkString(L: number, index: number): number {
-    return this.api.luaL_checklstring(L, index, this.lengthAt);
+    return this.located(this.api.luaL_checklstring(L, index, this.lengthAt), this.lengthAt);
   }
 
   text(L: number, index: number): string | null {
@@ -197,7 +217,8 @@ export class LuaInstance implements Instance {
 
   /** A zero-terminated constant in the C code. */
   constantAt(at: number): string {
-    return this.textAt(at, this.bytes.indexOf(0, at) - at);
+    const length = this.bytes.indexOf(0, at) - at;
+    return this.textAt(this.checked(at, length), length);
   }
 
   pushText(L: number, text: string): void {
@@ -233,7 +254,7 @@ export class LuaInstance implements Instance {
   /** Returns space for a string's bytes. A long string is allocated from Lua's own memory. */
   private room(L: number, length: number): number {
     this.chargeBytes(length);
-    if (length > scratchBytes) return this.api.lua_newuserdata(L, length);
+    if (length > scratchBytes) return this.checked(this.api.lua_newuserdata(L, length), length);
     if (length > this.scratchUsed) this.scratchUsed = length;
     return this.scratch;
   }
@@ -305,13 +326,13 @@ export class LuaInstance implements Instance {
 
   /** The source and line of the innermost Lua function, or null if unknown. */
   position(L: number): { source: string; line: number } | null {
-    const { api, recordAt, words } = this;
-    const word = (offset: number): number => words[(recordAt + offset) >> 2];
+    const { api, recordAt } = this;
+    const word = (offset: number): number => this.word(recordAt + offset);
     const find = (level: number): boolean =>
       api.lua_getstack(L, level, recordAt) !== 0 &&
       api.lua_getinfo(L, this.name("nSl"), recordAt) !== 0;
     let found = find(1);
-    if (found && this.bytes[word(debugRecord.what)] === capitalC) found = find(2);
+    if (found && this.bytes[this.checked(word(debugRecord.what), 1)] === capitalC) found = find(2);
     if (!found) return null;
     return { source: this.constantAt(word(debugRecord.source)), line: word(debugRecord.line) };
   }

@@ -16,7 +16,7 @@ export function addRefusal(lua: LuaInstance): void {
 }
 
 const markOf = (lua: LuaInstance, index: number): number =>
-  lua.api.lua_topointer(lua.main, index) + readOnly.offset;
+  lua.checked(lua.api.lua_topointer(lua.main, index) + readOnly.offset, 1);
 
 /** Makes the table on top of the stack and all tables reachable from it read-only, then pops it. */
 export function protectTop(lua: LuaInstance): void {

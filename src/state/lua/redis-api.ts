@@ -10,7 +10,7 @@ import type { HostFunction } from "./host-functions.ts";
 import { ScriptStopped } from "./imports.ts";
 import type { LuaInstance } from "./instance.ts";
 import { kind, type ReplyTape } from "./reply-tape.ts";
-import { stackSize, stringLength, stringOn } from "./stack.ts";
+import { stackSize, stringOn } from "./stack.ts";
 import { pushError, pushReply } from "./values.ts";
 
 /** The arguments of a command, including its name. Argument n is `buffer[starts[n], ends[n])`. */
@@ -78,7 +78,7 @@ function findArguments(lua: LuaInstance, L: number, args: CallArguments): string
     const at = stringOn(lua, L, n) || numberToString(lua, L, n);
     if (at === 0) return wrongArguments;
     args.starts[n - 1] = at;
-    args.ends[n - 1] = at + stringLength(lua, at);
+    args.ends[n - 1] = at + lua.length;
   }
   return null;
 }

@@ -13,22 +13,20 @@ const value = { type: 8, bytes: 16 };
 const string = { length: 12, text: 16 };
 
 /** Number of values on the stack of the running function, like `lua_gettop`. */
-export function stackSize({ words }: LuaInstance, L: number): number {
-  return (words[(L + state.top) >> 2] - baseOf(words, L)) / value.bytes;
+export function stackSize(lua: LuaInstance, L: number): number {
+  const base = lua.word(L + state.base);
+  const bytes = lua.word(L + state.top) - base;
+  lua.checked(base, bytes);
+  return Math.floor(bytes / value.bytes);
 }
 
-function baseOf(words: Int32Array, L: number): number {
-  return words[(L + state.base) >> 2];
-}
-
-/** Returns the address of the string at 1-based index n, or 0 if the value has another type. */
-export function stringOn({ words }: LuaInstance, L: number, n: number): number {
-  const at = baseOf(words, L) + (n - 1) * value.bytes;
-  if (words[(at + value.type) >> 2] !== luaType.string) return 0;
-  return words[at >> 2] + string.text;
-}
-
-/** Returns the length in bytes of the string at an address returned by `stringOn`. */
-export function stringLength({ words }: LuaInstance, at: number): number {
-  return words[(at - string.text + string.length) >> 2];
+/**
+ * Returns the address of the string at 1-based index n and sets `lua.length`, or returns 0 if the
+ * value has another type.
+ */
+export function stringOn(lua: LuaInstance, L: number, n: number): number {
+  const at = lua.word(L + state.base) + (n - 1) * value.bytes;
+  if (lua.word(at + value.type) !== luaType.string) return 0;
+  const header = lua.word(at);
+  return lua.located(header + string.text, header + string.length);
 }

@@ -19,6 +19,8 @@ const int64Min = -(2n ** 63n);
 /** Pushes value `at` of the tape, including nested values. @returns the index of the next value. */
 export function pushReply(lua: LuaInstance, L: number, tape: ReplyTape, at: number): number {
   const { api } = lua;
+  // A corrupted interpreter could run another command meanwhile. Later values are from old replies.
+  if (at >= tape.count) throw new ScriptStopped("crash");
   const number = tape.numbers[at];
   switch (tape.kinds[at]) {
     case kind.integer:
