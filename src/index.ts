@@ -303,8 +303,8 @@ export class Strongroom extends Database {
     try {
       await this.#node.close();
     } finally {
-      this.#temporary?.remove();
       await this.#auditLog?.close();
+      this.#temporary?.remove();
     }
   }
 }

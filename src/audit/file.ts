@@ -40,6 +40,7 @@ export class AuditFile {
   private writing = Promise.resolve();
   private busy = false;
   private closed = false;
+  private isNameDurable = false;
 
   constructor(options: AuditFileOptions) {
     this.options = options;
@@ -133,6 +134,7 @@ export class AuditFile {
       for (let n = oldFilesMax - 1; n >= 1; n--)
         if (disk.status(`${path}.${n}`) !== null) disk.rename(`${path}.${n}`, `${path}.${n + 1}`);
       disk.rename(path, `${path}.1`);
+      this.isNameDurable = false;
     } finally {
       lock.remove();
     }
@@ -146,16 +148,20 @@ export class AuditFile {
     try {
       const file = disk.open(path, { mode: "read" });
       try {
-        file.sync();
+        await new Promise<void>((resolve, reject) =>
+          file.syncAsync((error) => (error === null ? resolve() : reject(error))),
+        );
       } finally {
         file.close();
       }
-      disk.syncDirectory(dirname(path));
+      if (!this.isNameDurable) disk.syncDirectory(dirname(path));
+      this.isNameDurable = true;
       return true;
     } catch (error) {
       // A node that may only append has to rely on the kernel's own writeback.
       if (codeOf(error) === "EACCES") return true;
-      this.options.failed(error as Error, path);
+      // Another process may just have rotated the file.
+      if (codeOf(error) !== "ENOENT") this.options.failed(error as Error, path);
       return false;
     }
   }

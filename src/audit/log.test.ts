@@ -171,10 +171,12 @@ test("audit log: a run is confirmed only once its first line is durable", () =>
         clusterId: "",
         signer: () => ({ publicKey: "", sign: () => "" }),
         readRuns: () => ["previous"],
-        writeRuns(runs) {
-          isConfirmed = !runs.includes("previous");
-          if (isConfirmed) acknowledge(1);
+        writeRuns: (runs) => expect(runs[0]).toBe("previous"),
+        async updateRuns() {
+          isConfirmed = true;
+          acknowledge(1);
         },
+        close: () => {},
       });
       log.note(stop);
       await log.confirmRun();

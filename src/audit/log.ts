@@ -9,7 +9,7 @@ import type { Audit, AuditEvent } from "./event.ts";
 import { AuditFile } from "./file.ts";
 import { type AuditPage, readAuditPage } from "./pages.ts";
 import { type Repeated, Repeats, windowMs } from "./repeats.ts";
-import { type AuditKeys, AuditRun } from "./run.ts";
+import { type AuditKeys, AuditRun, type Checkpoint } from "./run.ts";
 
 export interface AuditLogOptions {
   readonly disk: Disk;
@@ -28,6 +28,7 @@ export interface AuditMetrics {
 }
 
 const runIdBytes = 16;
+const keyCheckMs = 500;
 
 const iso = (ms: number): string => new Date(ms).toISOString();
 
@@ -41,6 +42,7 @@ export class AuditLog implements Audit {
   private readonly file: AuditFile;
   private readonly run: AuditRun;
   private confirming: Promise<void> | null = null;
+  private isClosed = false;
   private readonly repeats = new Repeats();
   /** True if a call to `reportRepeats` is scheduled. */
   private awaited = false;
@@ -59,16 +61,35 @@ export class AuditLog implements Audit {
   /** Signs the lines from now on, or from when the database has keys. */
   signWith(keys: AuditKeys): void {
     this.run.keys = keys;
+    void this.followKey();
   }
 
-  /** Resolves after an attempt to ensure that the next run will name this one. */
+  /**
+   * Writes a line whenever the signing key changes, which protects the earlier lines from someone
+   * who has the old key. A key can arrive with an entry, a snapshot or a recovery.
+   */
+  private async followKey(): Promise<void> {
+    for (;;) {
+      await this.scheduler.delay(keyCheckMs);
+      if (this.isClosed) return;
+      if (this.run.hasNewKey) this.write({ event: "keys", what: "audit-key" }, this.clock.nowMs());
+    }
+  }
+
+  /** Resolves after an attempt to ensure that the next run will sign all lines so far. */
   async confirmRun(): Promise<void> {
-    if (!this.run.isSigned || this.run.isConfirmed) return;
-    this.confirming ??= this.file.sync().then((isDurable) => {
-      if (isDurable) this.run.confirm();
-      this.confirming = null;
-    });
+    if (!this.run.isSigned) return;
+    this.confirming ??= this.confirmAll();
     await this.confirming;
+  }
+
+  private async confirmAll(): Promise<void> {
+    let line: Checkpoint;
+    do {
+      line = this.run.lastLine;
+      if (await this.file.sync()) await this.run.confirm(line);
+    } while (line.seq < this.run.lastLine.seq);
+    this.confirming = null;
   }
 
   /** @throws if the file cannot be created or written. */
@@ -111,6 +132,10 @@ export class AuditLog implements Audit {
     timeMs: number,
     repeated: { readonly since: string; readonly count: Repeated["count"] } | null = null,
   ): void {
+    if (this.isClosed) {
+      this.file.lost++;
+      return;
+    }
     const result = code === undefined ? { result: "ok" } : { result: "failed", code };
     const node = this.nodeId === "" ? {} : { node: this.nodeId };
     const line = this.run.line({
@@ -130,8 +155,9 @@ export class AuditLog implements Audit {
   async close(): Promise<void> {
     this.reportRepeats(Number.POSITIVE_INFINITY);
     if (this.run.isSigned) this.write({ event: "node", what: "end" }, this.clock.nowMs());
-    this.run.close();
+    this.isClosed = true;
     await this.file.close();
     await this.confirming;
+    this.run.close();
   }
 }

@@ -20,11 +20,30 @@ export interface AuditKeys {
   readRuns(): readonly string[];
   /** Stores the list durably under a MAC. Call it only while there is a signer. */
   writeRuns(runs: readonly string[]): void;
+  /**
+   * Like `writeRuns`, which must have been called before, but also works after the node has closed.
+   * Calls must not overlap.
+   */
+  updateRuns(runs: readonly string[]): Promise<void>;
+  /** Zeroes the key of the MAC. */
+  close(): void;
 }
 
 export const noRun = "none";
 export const forgedRun = "invalid";
 const unconfirmedRunsMax = 16;
+
+/** Identifies a line within its run. */
+export interface Checkpoint {
+  readonly seq: number;
+  readonly hash: string;
+}
+
+/** The last line of `runs[0]` that is known to be durable. Version 1.0.0-rc.2 records none. */
+export function checkpointIn(runs: readonly string[]): Checkpoint | null {
+  const found = /^(\d+):(\w+)$/.exec(runs[1] ?? "");
+  return found && { seq: Number(found[1]), hash: found[2] };
+}
 
 /** @param line - Without `sig` and the chain fields. */
 export function signedBytes(clusterId: string, line: string): Buffer {
@@ -33,8 +52,6 @@ export function signedBytes(clusterId: string, line: string): Buffer {
 
 export class AuditRun {
   keys: AuditKeys | null = null;
-  /** True once the data directory states that this run is in the log. */
-  isConfirmed = false;
   private readonly id: string;
   private readonly failed: (error: Error) => void;
   private seq = 0;
@@ -51,6 +68,15 @@ export class AuditRun {
 
   get isSigned(): boolean {
     return this.signer !== null;
+  }
+
+  /** True if the next line will be the first with its key. */
+  get hasNewKey(): boolean {
+    return (this.keys?.signer() ?? this.signer)?.publicKey !== this.signer?.publicKey;
+  }
+
+  get lastLine(): Checkpoint {
+    return { seq: this.seq, hash: this.own };
   }
 
   /** @returns the text of the run's next line. */
@@ -75,33 +101,33 @@ export class AuditRun {
   /**
    * Records that this run may be in the log. A crash before `confirm` thus looks neither like a
    * removed run nor like a clone's.
-   * @returns the last run that is certainly in the log, followed by those that may be.
+   * @returns the last run that is certainly in the log with its checkpoint, followed by the runs
+   *   that may be in the log.
    */
   private announce(keys: AuditKeys): readonly string[] {
     const runs = keys.readRuns();
-    this.record([runs[0], ...runs.slice(1).slice(-unconfirmedRunsMax), this.id]);
+    const unconfirmed = runs.slice(2).slice(-unconfirmedRunsMax);
+    try {
+      keys.writeRuns([...runs.slice(0, 2), ...unconfirmed, this.id]);
+    } catch (error) {
+      this.fail(error as Error);
+    }
     return runs;
   }
 
-  /** Call once the first signed line is durable. */
-  confirm(): void {
-    this.isConfirmed = this.record([this.id]);
+  /** Records a line for the next run to sign. The line must be durable. Never rejects. */
+  async confirm({ seq, hash }: Checkpoint): Promise<void> {
+    await this.keys?.updateRuns([this.id, `${seq}:${hash}`]).catch((error) => this.fail(error));
   }
 
-  private record(runs: readonly string[]): boolean {
-    if (this.keys === null || this.keys.signer() === null) return false;
-    try {
-      this.keys.writeRuns(runs);
-      return true;
-    } catch (error) {
-      if (!this.hasFailed) this.failed(error as Error);
-      this.hasFailed = true;
-      return false;
-    }
+  private fail(error: Error): void {
+    if (!this.hasFailed) this.failed(error);
+    this.hasFailed = true;
   }
 
-  /** Releases the private key. */
+  /** Releases the keys. */
   close(): void {
+    this.keys?.close();
     this.keys = null;
     this.signer = null;
   }

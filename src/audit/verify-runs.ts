@@ -5,11 +5,14 @@
  * @module
  */
 import { sha256, withoutChain } from "./chain.ts";
-import { forgedRun, noRun, signedBytes } from "./run.ts";
+import { KeyPeriods, type SignedLine } from "./key-periods.ts";
+import { checkpointIn, forgedRun, noRun, signedBytes } from "./run.ts";
 
 export interface SignatureRules {
-  /** The operator's keys. A line's `key` only selects one of them. */
+  /** The operator's keys, oldest first. A line's `key` only selects one of them. */
   readonly publicKeys: readonly string[];
+  /** The keys that have not been replaced. The default is the last of `publicKeys`. */
+  readonly currentKeys?: readonly string[] | undefined;
   readonly isSigned: (message: Uint8Array, signature: string, publicKey: string) => boolean;
   /** True if the operator accepts missing older lines. Anyone could fake a rotation. */
   readonly isPartial: boolean;
@@ -35,7 +38,16 @@ interface Run {
   pending: { readonly line: RunLine; readonly place: string }[];
   isCovered: boolean;
   hasSuccessor: boolean;
+  /** The hash of each line, by `seq`. */
+  readonly hashes: Map<number, string>;
+  /** The earlier run whose lines up to `seq` this one has signed. */
+  predecessor: { readonly run: Run; readonly seq: number } | null;
+  /** The lines with a replaced key that no current key covers so far. */
+  exposed: (SignedLine & { readonly seq: number; readonly place: string })[];
 }
+
+const hasEnded = ({ last }: Run): boolean =>
+  last?.line.event === "node" && last.line.what === "end";
 
 const signatureField = /,"sig":"([0-9a-f]{128})"\}$/;
 
@@ -51,9 +63,12 @@ export class RunVerifier {
   private readonly runs = new Map<string | undefined, Run>();
   /** For each node, the keys that it has signed with so far. */
   private readonly nodes = new Map<string, Set<string>>();
+  private readonly periods: KeyPeriods;
+  private position = 0;
 
   constructor(rules: SignatureRules) {
     this.rules = rules;
+    this.periods = new KeyPeriods(rules.publicKeys, rules.currentKeys);
   }
 
   /** @param raw - A line that `parseLine` accepts. */
@@ -65,22 +80,49 @@ export class RunVerifier {
       pending: [],
       isCovered: false,
       hasSuccessor: false,
+      hashes: new Map(),
+      predecessor: null,
+      exposed: [],
     };
     this.runs.set(line.run, run);
-    if (line.run !== undefined && run.last !== null && line.own !== run.last.hash) {
+    if (
+      line.run !== undefined &&
+      run.last !== null &&
+      (line.own !== run.last.hash || line.seq !== run.last.line.seq + 1)
+    ) {
       this.problems.push(`${place}: the previous line of its run is missing or was changed`);
       this.giveUp(run);
     }
     if (run.hasSuccessor)
       this.problems.push(`${place}: its run continues after the next one began, as with a clone`);
+    else if (hasEnded(run)) this.problems.push(`${place}: its run had already ended`);
     run.last = { line, place, hash: sha256(text) };
+    run.hashes.set(line.seq, run.last.hash);
     run.pending.push({ line, place });
-    if (this.hasValidSignature(text, line, place)) this.cover(run, line);
+    if (!this.hasValidSignature(text, line, place)) return;
+    this.cover(run, line);
+    this.noteKey(run, line, place);
+  }
+
+  private noteKey(run: Run, { key = "", seq, time }: RunLine, place: string): void {
+    const signed = { key, seq, place, position: this.position++, timeMs: Date.parse(time) };
+    this.periods.add(signed);
+    if (!this.periods.isCurrent(key)) {
+      run.exposed.push(signed);
+      return;
+    }
+    // The signature covers the run so far, and its predecessors up to their checkpoints.
+    for (let next: Run["predecessor"] = { run, seq }; next !== null; ) {
+      const covered: NonNullable<Run["predecessor"]> = next;
+      covered.run.exposed = covered.run.exposed.filter((line) => !(line.seq <= covered.seq));
+      next = covered.run.predecessor;
+      covered.run.predecessor = null;
+    }
   }
 
   private hasValidSignature(text: string, { key, cluster }: RunLine, place: string): boolean {
-    const { publicKeys, isSigned } = this.rules;
-    if (key === undefined || !publicKeys.includes(key)) return false;
+    const { isSigned } = this.rules;
+    if (key === undefined || !this.periods.has(key)) return false;
     const found = signatureField.exec(text);
     const isValid =
       found !== null &&
@@ -98,7 +140,10 @@ export class RunVerifier {
     if (!run.isCovered && first.line.seq !== 1)
       this.lacksEarlier(`${first.place}: the first lines of its run are missing`, keys);
     for (const { line, place } of run.pending.splice(0)) {
-      if (line.after !== undefined) this.checkPredecessor(line.after, line, place, keys);
+      if (Array.isArray(line.after)) {
+        this.checkPredecessor(line.after, line, place, keys);
+        this.checkLastLine(run, line.after, place);
+      }
       if (line.key !== undefined) keys.add(line.key);
     }
     run.isCovered = true;
@@ -128,6 +173,20 @@ export class RunVerifier {
     previous.hasSuccessor = true;
   }
 
+  private checkLastLine(run: Run, after: readonly string[], place: string): void {
+    const previous = this.runs.get(after[0]);
+    const checkpoint = checkpointIn(after);
+    if (previous === undefined || checkpoint === null) return;
+    const { seq, hash } = checkpoint;
+    const [firstSeq] = previous.hashes.keys();
+    if (previous.hashes.get(seq) === hash) run.predecessor = { run: previous, seq };
+    // A missing beginning has already been reported.
+    else if (!(seq < firstSeq))
+      this.problems.push(
+        `${place}: the previous run wrote ${seq} lines, but the last are missing or were changed`,
+      );
+  }
+
   /** Rotation removes only the oldest lines of a node. */
   private lacksEarlier(text: string, keys: ReadonlySet<string>): void {
     if (keys.size > 0) this.problems.push(text);
@@ -147,13 +206,31 @@ export class RunVerifier {
     if (this.runs.size === 0) this.unproven.push("the log has no lines");
     for (const run of this.runs.values()) {
       const { last, pending } = run;
-      const hasEnded = last?.line.event === "node" && last.line.what === "end";
-      if (pending.length === 0 && !hasEnded)
+      if (pending.length === 0 && !hasEnded(run))
         this.unchecked.push(
           `${last?.place}: the end of its run is unknown: the node is still running or was ` +
             "killed, or later lines were removed",
         );
       this.giveUp(run);
+      this.reportExposed(run);
     }
+    for (const key of this.position > 0 ? this.periods.unusedCurrentKeys : [])
+      this.unproven.push(
+        `the current key ${key} has signed no line, so the holder of an older key could have ` +
+          "written the whole log",
+      );
+  }
+
+  private reportExposed({ exposed }: Run): void {
+    const late = exposed.filter((line) => this.periods.isLate(line));
+    if (late.length > 0)
+      this.unproven.push(
+        `${late[0].place}: ${late.length} lines are signed with a key that had been replaced`,
+      );
+    else if (exposed.length > 0)
+      this.unchecked.push(
+        `${exposed[0].place}: only a replaced key covers ${exposed.length} lines, so they prove ` +
+          "nothing if that key has leaked",
+      );
   }
 }

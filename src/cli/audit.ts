@@ -58,6 +58,8 @@ function render(report: AuditReport): string[] {
       "Failed starts, unencrypted databases and version 1.0.0-rc.1 write unsigned lines, and a " +
         "restore or a new peer key changes the public key. A forgery would look the same, so " +
         "compare these lines with your copy on another machine. The data is not affected.",
+      "List the keys from the oldest to the newest. If several groups or databases share the " +
+        "log, name the newest key of each with --current-key.",
     ];
   const unsigned = "not checked: the signatures. Without --public-key, a rewritten log passes too";
   if (problems.length === 0)
@@ -74,6 +76,19 @@ function render(report: AuditReport): string[] {
     "A power failure or a full disk can corrupt individual lines. Otherwise the log has been " +
       "tampered with: compare it with your copy on another machine. The data is not affected.",
   ];
+}
+
+function signatureRules(context: CliContext, options: Record<string, unknown>) {
+  const [publicKeys, currentKeys] = [options.publicKey, options.currentKey].map((given) =>
+    Array.isArray(given) ? publicKeysOf(context, given, "status") : undefined,
+  );
+  if (publicKeys === undefined && currentKeys === undefined) return undefined;
+  return {
+    publicKeys: publicKeys ?? [],
+    currentKeys,
+    isSigned,
+    isPartial: options.partial === true,
+  };
 }
 
 /** @param report - Called with true if the log is intact. */
@@ -93,7 +108,14 @@ export function addAudit(program: Command, context: CliContext, report: (well: b
       "--expect <hash...>",
       "the last hash from an earlier check, which must still be present",
     )
-    .option("--public-key <key...>", "the audit keys from `status`, or files that list them")
+    .option(
+      "--public-key <key...>",
+      "the audit keys from `status`, oldest first, or files that list them",
+    )
+    .option(
+      "--current-key <key...>",
+      "the newest key of each group that shares the log (default: the last public key)",
+    )
     .option("--partial", "accept that older lines are missing")
     .option("--json", "print JSON")
     .addHelpText("after", "\nExample:\n  $ strongroom audit verify --state-dir /var/lib/strongroom")
@@ -105,14 +127,8 @@ export function addAudit(program: Command, context: CliContext, report: (well: b
       const older = rotatedFiles(disk, path);
       const names = older.length > 0 && disk.status(path) === null ? older : [...older, path];
       const hashes = (options.expect as string[] | undefined) ?? [];
-      const isPartial = options.partial === true;
-      const hasOlder = older.length > 0 || isPartial;
-      const given = options.publicKey as string[] | undefined;
-      const signatures = given && {
-        publicKeys: publicKeysOf(context, given, "status"),
-        isSigned,
-        isPartial,
-      };
+      const hasOlder = older.length > 0 || options.partial === true;
+      const signatures = signatureRules(context, options);
       const result = verifyAudit(read(disk, names), { head, hashes, hasOlder, signatures });
       const lines = options.json === true ? [JSON.stringify(result, null, 2)] : render(result);
       for (const line of lines) context.out(line);

@@ -3,9 +3,10 @@
 // Method: real nodes write the log. Each forgery gets a recomputed chain and head file, and the
 // node then restarts on it, which must not endorse it.
 // @module-tag virtual-time
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { AuditChain, readHead, sha256, withoutChain } from "../audit/chain.ts";
 import { AuditLog } from "../audit/log.ts";
+import { signedBytes } from "../audit/run.ts";
 import { verifyAudit } from "../audit/verify.ts";
 import { isSigned } from "../crypto/signature.ts";
 import { openSingle } from "../key-management/testing/group.ts";
@@ -14,8 +15,8 @@ import { systemClock as clock } from "../platform/process/clock.ts";
 import { systemScheduler as scheduler } from "../platform/process/scheduler.ts";
 import { checkReplacement } from "../platform/testing/durability.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
-import { auditKeysOf } from "./audit-keys.ts";
-import { openTestNode } from "./testing/harness.ts";
+import { NodeAuditKeys } from "./audit-keys.ts";
+import { fresh, openTestNode } from "./testing/harness.ts";
 
 const path = "/audit.jsonl";
 const record = "/data/encryption/audit-run";
@@ -29,8 +30,8 @@ class Machine {
     return new AuditLog({ disk: this.disk, clock, random, scheduler, path, failed: () => {} });
   }
 
-  /** Writes four lines: one before the keys are open, `start`, `flushall` and `end`. */
-  async run(whileStarting = (): void => {}): Promise<this> {
+  /** Writes two lines: one before the keys are open, and `start`. */
+  async start(whileStarting = (): void => {}) {
     const log = this.openLog();
     log.note({ event: "keys", what: "early" });
     const { node } = await openTestNode(this.data);
@@ -39,6 +40,12 @@ class Machine {
     log.note({ event: "node", what: "start" });
     whileStarting();
     await log.confirmRun();
+    return { log, node };
+  }
+
+  /** Writes four lines: those of `start`, `flushall` and `end`. */
+  async run(whileStarting?: () => void): Promise<this> {
+    const { log, node } = await this.start(whileStarting);
     log.note({ event: "command", what: "flushall", user: "mallory" });
     await node.close();
     await log.close();
@@ -65,11 +72,11 @@ class Machine {
   }
 
   /** All findings, each with its kind. The chain alone must find nothing. */
-  findings(isPartial = false): string {
+  findings(isPartial = false, currentKeys?: string[]): string {
     const files = [{ name: "log", text: this.disk.readFile(path).toString() }];
     const expected = { head: readHead(this.disk, path), hashes: [], hasOlder: true };
     expect(verifyAudit(files, expected).problems).toEqual([]);
-    const signatures = { publicKeys: this.publicKeys, isSigned, isPartial };
+    const signatures = { publicKeys: this.publicKeys, currentKeys, isSigned, isPartial };
     const report = verifyAudit(files, { ...expected, signatures });
     const kinds = ["problems", "unproven", "unchecked"] as const;
     return kinds.flatMap((kind) => report[kind].map((text) => `${kind} ${text}`)).join("\n");
@@ -106,11 +113,12 @@ const forgeries: [string, (lines: string[]) => string[], RegExp][] = [
   ],
   ["a deletion", (all) => all.toSpliced(6, 1), /^problems log:7: the previous line/],
   ["a run without its start", (all) => all.toSpliced(4, 2), /^problems log:5: the first lines/],
-  ["a truncation", (all) => all.slice(0, 6), /^unchecked log:6: the end of its run is unknown/],
+  ["a truncation", (all) => all.slice(0, 6), /^problems log:8: the previous run wrote 4/],
+  ["a missing end", (all) => all.toSpliced(3, 1), /^problems log:5: the previous run wrote 4/],
   [
     "stripped signatures",
     (all) => [...all.slice(0, 4), ...stripped(all.slice(4))],
-    /^unproven log:5: 4 lines/,
+    /^unproven log:5: 4 lines/m,
   ],
   ["an inserted line", (all) => all.toSpliced(2, 0, '{"time":"1"}'), /^unproven log:3: 1 lines/],
   ["a missing run", (all) => all.slice(0, 4), /^problems log:6: the previous run/],
@@ -138,7 +146,7 @@ test("signed audit log: a clone's run can neither replace nor join the original'
   machine.rewrite(machine.lines.toSpliced(4, 4));
   expect((await machine.run()).findings()).toMatch(/^problems log:10: the previous run/);
   machine.rewrite([...lines.slice(0, 2), ...cloned, ...lines.slice(2, 4)]);
-  expect(machine.findings()).toMatch(/^problems log:7: its run continues/);
+  expect(machine.findings()).toMatch(/^problems log:7: its run continues/m);
 });
 
 test("signed audit log: a key in the log is not trusted", async () => {
@@ -176,6 +184,105 @@ test.each([4, 6])(
   },
 );
 
+test("signed audit log: a kill excuses no line that was durable", async () => {
+  const machine = new Machine();
+  const { log } = await machine.start();
+  log.note({ event: "command", what: "flushall" });
+  await scheduler.delay(100);
+  machine.data = machine.data.fork({ kind: "kept" });
+  expect((await machine.run()).findings()).toMatch(/^unchecked log:3: the end of its run.*$/);
+  machine.rewrite(machine.lines.toSpliced(2, 1));
+  expect(machine.findings()).toMatch(/^problems log:4: the previous run wrote 3/);
+  await log.close();
+});
+
+test("signed audit log: a closed node leaves its successor's record alone", async () => {
+  const machine = new Machine();
+  const { log, node } = await machine.start();
+  await node.close();
+  const recorded = (await machine.run()).data.readFile(record);
+  await log.close();
+  expect(machine.data.readFile(record)).toEqual(recorded);
+});
+
+/** Continues a run with a stolen key. @param previous - The line before the forged ones. */
+type Sign = (lines: readonly string[], changes: object, previous?: string) => string[];
+
+/** Lines 1 to 6 have the stolen key. The node, which is still running, wrote line 7 by itself. */
+async function afterLockout(): Promise<{ machine: Machine; sign: Sign }> {
+  const machine = await new Machine().run();
+  const { log, node } = await machine.start();
+  onTestFinished(() => log.close());
+  const stolen = node.auditKeys().signer() ?? expect.unreachable();
+  await node.keys.rotate(fresh(), "peer", 0);
+  machine.publicKeys.push(String(node.status().auditKey));
+  await scheduler.delay(1000);
+  const cluster = node.status().clusterId;
+  const sign: Sign = (lines, changes, previous) => {
+    let own = previous === undefined ? "" : sha256(previous);
+    return lines.map((line) => {
+      const { sig: old, ...fields } = { ...JSON.parse(line), ...changes, own };
+      const all = { ...fields, key: stolen.publicKey };
+      const sig = stolen.sign(signedBytes(cluster, JSON.stringify(all)));
+      const text = JSON.stringify(old === undefined ? fields : { ...all, sig });
+      own = sha256(text);
+      return text;
+    });
+  };
+  return { machine, sign };
+}
+
+const stranger = { run: "0".repeat(32), node: "other" };
+const replacedKey = /^unproven log:\d: \d lines are signed with a key that had been replaced/;
+
+test.each<[string, (lines: string[], sign: Sign) => string[], RegExp]>([
+  [
+    "append a line",
+    (all, sign) => [...all, ...sign([all[2]], { run: JSON.parse(all[6]).run, seq: 4 }, all[6])],
+    replacedKey,
+  ],
+  ["append a run", (all, sign) => [...all, ...sign(all.slice(0, 4), stranger)], replacedKey],
+  [
+    "insert later events further up",
+    (all, sign) => [...sign(all.slice(0, 4), { ...stranger, time: "2999-01-01" }), ...all],
+    replacedKey,
+  ],
+  [
+    "sign the later lines again",
+    (all, sign) => [...all.slice(0, 4), ...sign(all.slice(4), {})],
+    /^unproven the current key \w+ has signed no line/,
+  ],
+  [
+    "edit an earlier run",
+    (all, sign) => [...sign(all.slice(0, 4), { user: "alice" }), ...all.slice(4)],
+    /^problems log:6: the previous run wrote 4/,
+  ],
+  [
+    "extend an earlier run",
+    (all, sign) => all.toSpliced(4, 0, ...sign([all[2]], { seq: 5 }, all[3])),
+    /^problems log:5: its run had already ended/,
+  ],
+  [
+    "insert an earlier run unremarked",
+    (all, sign) => [...sign(all.slice(0, 4), stranger), ...all],
+    /^unchecked log:2: only a replaced key covers 3 lines/,
+  ],
+])("signed audit log: a key that was locked out cannot %s", async (_, forge, finding) => {
+  const { machine, sign } = await afterLockout();
+  expect(machine.findings()).toMatch(/^unchecked log:7: the end of its run.*$/);
+  machine.rewrite(forge(machine.lines, sign));
+  expect(machine.findings()).toMatch(finding);
+});
+
+test("signed audit log: databases that share a file each have a current key", async () => {
+  const { machine } = await afterLockout();
+  const other = await new Machine().run();
+  machine.rewrite([...other.lines, ...machine.lines]);
+  machine.publicKeys.push(...other.publicKeys);
+  expect(machine.findings()).toMatch(replacedKey);
+  expect(machine.findings(false, machine.publicKeys.slice(-2))).toMatch(/^unchecked log:11: .*$/);
+});
+
 test("signed audit log: only the oldest lines may be missing from a partial log", async () => {
   const machine = await (await afterTwoRuns()).run();
   machine.rewrite(machine.lines.slice(2));
@@ -188,13 +295,16 @@ test("signed audit log: the record of the runs is replaced atomically and durabl
   const { replica } = await openSingle();
   await checkReplacement(record, /^1 first,second \w{64}\n$/, (disk) => {
     using _ = vi.spyOn(replica.node, "disk", "get").mockReturnValue(disk);
-    auditKeysOf(() => replica).writeRuns(["first", "second"]);
+    new NodeAuditKeys(() => replica).writeRuns(["first", "second"]);
   });
 });
 
 test("signed audit log: the record's MAC key is zeroed after use", async () => {
   const { node, replica } = await openSingle();
+  const keys = node.auditKeys();
+  keys.signer();
   using derive = vi.spyOn(replica.node.keystore, "macKey");
-  node.auditKeys().writeRuns(["0".repeat(32)]);
+  keys.writeRuns(["0".repeat(32)]);
+  keys.close();
   expect(derive.mock.results.map(({ value }) => value)).toEqual([Buffer.alloc(32)]);
 });

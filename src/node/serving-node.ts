@@ -25,7 +25,7 @@ import { metricsOf, type NodeMetrics } from "../replica/metrics.ts";
 import type { NodeContext } from "../replica/node-context.ts";
 import type { Replica } from "../replica/replica.ts";
 import { statusOf } from "../replica/status.ts";
-import { auditKeysOf } from "./audit-keys.ts";
+import { NodeAuditKeys } from "./audit-keys.ts";
 import { type Close, closeAll } from "./checks.ts";
 import type { Joined, MemberOpening } from "./open-member.ts";
 import { serveReplicaCalls } from "./peer-calls.ts";
@@ -243,7 +243,7 @@ export class ServingNode implements StrongroomNode {
   }
 
   auditKeys(): AuditKeys {
-    return auditKeysOf(() => this.replica);
+    return new NodeAuditKeys(() => this.replica);
   }
 
   metrics(): NodeMetrics {
