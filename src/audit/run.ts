@@ -4,6 +4,8 @@
  * the hash chain are added afterwards. See docs/formats/audit.md.
  * @module
  */
+
+import { labels } from "../base/labels.ts";
 import { sha256 } from "./chain.ts";
 
 interface AuditSigner {
@@ -47,7 +49,7 @@ export function checkpointIn(runs: readonly string[]): Checkpoint | null {
 
 /** @param line - Without `sig` and the chain fields. */
 export function signedBytes(clusterId: string, line: string): Buffer {
-  return Buffer.from(`strongroom-audit-1\n${clusterId}\n${line}`);
+  return Buffer.from(`${labels.auditLine}${clusterId}\n${line}`);
 }
 
 export class AuditRun {

@@ -7,6 +7,7 @@
  */
 import type { KeyId } from "../base/brand.ts";
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import { labels } from "../base/labels.ts";
 import { type Kek, moveToKeystore, unwrapAll, wrappedDeks } from "../control/deks.ts";
 import {
   activeKey,
@@ -26,7 +27,6 @@ import type { DocumentPlace } from "../storage/log/cluster-log.ts";
 /** A placeholder for the node id, which the format requires. */
 const ofAllNodes = "cluster";
 const wasReplaced = "was replaced by key";
-const domain = "strongroom/1/document\0";
 
 /** The document with this node's id, without epochs. */
 export function withoutEpochs(document: KeyringFileDocument, nodeId: string): KeyringFileDocument {
@@ -98,7 +98,9 @@ export function encodeDocument(
   const document = withoutEpochs(own, ofAllNodes);
   if (document.clear !== null) return Buffer.from(keyringFileText(document, null, place));
   const keyId = activeKey(document, "peer") as KeyId;
-  const text = Buffer.from(domain + keyringFileText(document, { keyId, hmac: "" }, place));
+  const text = Buffer.from(
+    labels.keyringDocument + keyringFileText(document, { keyId, hmac: "" }, place),
+  );
   const tag = macSource(keystore, primitives).hmac(keyId, "document", text);
   if (tag === null) throw new StrongroomError("CRYPTO_KEY_UNKNOWN", `peer key ${keyId}`);
   return Buffer.from(keyringFileText(document, { keyId, hmac: tag.toString("hex") }, place));

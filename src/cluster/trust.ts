@@ -11,6 +11,7 @@
  */
 import { assert } from "../base/assert.ts";
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import { labels } from "../base/labels.ts";
 import { TurnQueue } from "../base/turn-queue.ts";
 import { activeKey, type KeyringFileDocument } from "../control/document.ts";
 import { sameTag } from "../control/macs.ts";
@@ -42,7 +43,7 @@ const refusedRereadMs = 1000;
  * number.
  */
 const alarmPauseMs = 10_000;
-const livenessDomain = Buffer.from("strongroom/1/life\0");
+const livenessDomain = Buffer.from(labels.livenessRecord);
 
 interface TrustedGroup extends GroupKeys, ListedGroup {
   readonly generation: number;

@@ -10,6 +10,7 @@
 import { assert } from "../base/assert.ts";
 import type { KeyId } from "../base/brand.ts";
 import { StrongroomError } from "../base/errors.ts";
+import { labels } from "../base/labels.ts";
 import { clusterBytes } from "../formats/codec/control.ts";
 import {
   activeKey,
@@ -22,7 +23,7 @@ import { parseKeyringFile } from "./keyring-file-parse.ts";
 import { type MacSource, sameTag } from "./macs.ts";
 import type { ControlState } from "./state.ts";
 
-const domain = Buffer.from("strongroom/1/sidecar\0", "latin1");
+const domain = Buffer.from(labels.keyringFile, "latin1");
 
 /**
  * The canonical text of a document.

@@ -11,6 +11,7 @@
  * @module
  */
 import { assert, assertInteger } from "../base/assert.ts";
+import { labels } from "../base/labels.ts";
 import type { Primitives } from "../platform/crypto/primitives.ts";
 import { sealingKeysBytes } from "./batch-sealer.ts";
 import type { Writer } from "./nonce.ts";
@@ -21,8 +22,6 @@ export type SubkeyUse = "storage" | "log";
 const saltBytes = 32;
 export const dekBytes = 32;
 const macKeyBytes = 32;
-
-const domain = "strongroom/1/";
 
 export interface SubkeyPlace extends Writer {
   readonly use: SubkeyUse;
@@ -42,7 +41,7 @@ export function subkeyInfo(place: SubkeyPlace): Buffer {
   assertInteger(place.group, { min: 0, max: 0xffff });
   assertInteger(place.node16, { min: 0, max: 0xffff });
   assertInteger(place.epoch, { min: 1, max: 0xffff });
-  const use = domain + place.use;
+  const use = labels.subkey + place.use;
   const info = Buffer.alloc(use.length + 10);
   info.write(use, 0, "latin1");
   info.writeUInt32BE(place.keyId, use.length);
@@ -63,7 +62,7 @@ export function deriveSubkey(primitives: Primitives, dek: Uint8Array, place: Sub
 function macInfo(keyId: number, kind: string): Buffer {
   assertInteger(keyId, { min: 1, max: 0xffff_ffff });
   assert(/^[a-z][a-z-]{0,30}$/.test(kind), "the kind of a MAC key must be a word");
-  const text = `${domain}mac/${kind}`;
+  const text = `${labels.subkey}mac/${kind}`;
   const info = Buffer.alloc(text.length + 4);
   info.write(text, 0, "latin1");
   info.writeUInt32BE(keyId, text.length);

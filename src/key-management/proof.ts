@@ -7,6 +7,7 @@
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
+import { labels } from "../base/labels.ts";
 import { type MacSource, sameTag } from "../control/macs.ts";
 import { controlTables, keyringKey } from "../control/records.ts";
 import { wrappedKeysOfRow } from "../control/restore.ts";
@@ -20,7 +21,6 @@ import { hasUnknownBackup } from "./backup-keys.ts";
 import type { KeyFiles } from "./key-files.ts";
 import { confirmedEntries } from "./retained-entries.ts";
 
-const domain = "strongroom/1/proof\0";
 /** The kind of MAC key that signs a proof. */
 const macKind = "proof";
 const etcdFiles =
@@ -78,7 +78,7 @@ function proofText(proof: Omit<Proof, "mac">): Buffer {
   const facts = { keyId, purpose, state, clean, clusterId, nodeId, appliedIndex, timeMs };
   const { unchecked, filesExamined, macKeyId } = proof;
   const text = JSON.stringify({ ...facts, counted, unchecked, filesExamined, macKeyId });
-  return Buffer.from(domain + text, "utf8");
+  return Buffer.from(labels.keyProof + text, "utf8");
 }
 
 /**

@@ -7,6 +7,7 @@
  */
 
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import { labels } from "../base/labels.ts";
 import { withTimeout } from "../base/timeout.ts";
 import type { ControlEvent, EventKind } from "../control/history.ts";
 import type { Proposal } from "../control/start.ts";
@@ -154,7 +155,7 @@ export class KeyRequests {
   /** The id of an earlier step of a request, derived from the request id and the step. */
   stepOf(request: Buffer, step: string): Buffer {
     const { sha256 } = this.replica.control.deps;
-    const text = Buffer.from(`strongroom/1/step\0${step}\0`, "utf8");
+    const text = Buffer.from(`${labels.requestStep}${step}\0`, "utf8");
     return sha256(Buffer.concat([text, request])).subarray(0, requestBytes);
   }
 
@@ -162,7 +163,7 @@ export class KeyRequests {
   derived(...parts: readonly (string | number)[]): Buffer {
     const { keeper } = this.replica.node;
     const { control } = this.replica;
-    const text = Buffer.from(`strongroom/1/request\0${parts.join("\0")}`, "utf8");
+    const text = Buffer.from(`${labels.requestId}${parts.join("\0")}`, "utf8");
     return control.deps
       .sha256(Buffer.concat([text, keeper.document.cluster]))
       .subarray(0, requestBytes);

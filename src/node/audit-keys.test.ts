@@ -232,7 +232,7 @@ async function afterLockout(): Promise<{ machine: Machine; sign: Sign }> {
   return { machine, sign };
 }
 
-const stranger = { run: "0".repeat(32), node: "other" };
+const invented = { run: "0".repeat(32), node: "other" };
 const replacedKey = /^unproven log:\d: \d lines are signed with a key that had been replaced/;
 
 test.each<[string, (lines: string[], sign: Sign) => string[], RegExp]>([
@@ -241,10 +241,10 @@ test.each<[string, (lines: string[], sign: Sign) => string[], RegExp]>([
     (all, sign) => [...all, ...sign([all[2]], { run: JSON.parse(all[6]).run, seq: 4 }, all[6])],
     replacedKey,
   ],
-  ["append a run", (all, sign) => [...all, ...sign(all.slice(0, 4), stranger)], replacedKey],
+  ["append a run", (all, sign) => [...all, ...sign(all.slice(0, 4), invented)], replacedKey],
   [
     "insert later events further up",
-    (all, sign) => [...sign(all.slice(0, 4), { ...stranger, time: "2999-01-01" }), ...all],
+    (all, sign) => [...sign(all.slice(0, 4), { ...invented, time: "2999-01-01" }), ...all],
     replacedKey,
   ],
   [
@@ -264,7 +264,7 @@ test.each<[string, (lines: string[], sign: Sign) => string[], RegExp]>([
   ],
   [
     "insert an earlier run unremarked",
-    (all, sign) => [...sign(all.slice(0, 4), stranger), ...all],
+    (all, sign) => [...sign(all.slice(0, 4), invented), ...all],
     /^unchecked log:2: only a replaced key covers 3 lines/,
   ],
 ])("signed audit log: a key that was locked out cannot %s", async (_, forge, finding) => {

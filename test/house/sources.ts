@@ -48,7 +48,7 @@ const commentOrString =
   /("(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|`(?:\\.|[^`\\])*`)|\/\/[^\n]*|\/\*[\s\S]*?\*\//g;
 
 /** The code without comments, but with strings. */
-function withoutComments(text: string): string {
+export function withoutComments(text: string): string {
   return text.replace(commentOrString, (_match, literal?: string) => literal ?? " ");
 }
 

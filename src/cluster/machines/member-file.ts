@@ -8,6 +8,7 @@ import { createHmac } from "node:crypto";
 import type { KeyId } from "../../base/brand.ts";
 import { ByteWriter } from "../../base/bytes.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { labels } from "../../base/labels.ts";
 import type { Disk } from "../../base/ports.ts";
 import { type Kek, unwrapDek, wrapDek } from "../../control/deks.ts";
 import { sameTag } from "../../control/macs.ts";
@@ -60,7 +61,7 @@ export function unwrapSecret({ etcdId, wrapped }: MemberFile, keks: readonly Kek
 }
 
 function macOf(file: MemberFile, secret: Buffer): string {
-  const text = `strongroom/1/member/file\0${JSON.stringify(file)}`;
+  const text = `${labels.memberFile}${JSON.stringify(file)}`;
   return createHmac("sha256", secret).update(text).digest("hex");
 }
 

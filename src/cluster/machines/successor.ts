@@ -7,6 +7,7 @@
  * @module
  */
 import { createHmac, type X509Certificate } from "node:crypto";
+import { labels } from "../../base/labels.ts";
 import type { MemberFile } from "../../replica/api/machine-api.ts";
 
 const predecessorsMax = 16;
@@ -17,7 +18,7 @@ interface Authority {
 }
 
 const derive = (secret: Buffer, use: string): Buffer =>
-  createHmac("sha256", secret).update(`strongroom/1/member/${use}`).digest();
+  createHmac("sha256", secret).update(`${labels.succession}${use}`).digest();
 
 /** Encrypts or decrypts a key in place. An authority's list is written only once. */
 function mask(key: Buffer, secret: Buffer, position: number): Buffer {

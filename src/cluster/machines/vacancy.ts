@@ -5,6 +5,7 @@
  * @module
  */
 import { createHmac } from "node:crypto";
+import { labels } from "../../base/labels.ts";
 import type { Random } from "../../base/ports.ts";
 import { sameTag } from "../../control/macs.ts";
 
@@ -13,7 +14,7 @@ const nonceChars = 32;
 function exchangeOf(secret: Buffer, address: string, nonce: string) {
   const tag = (kind: string): string =>
     createHmac("sha256", secret)
-      .update(`strongroom/1/member/vacancy/${kind}\0${address}\0${nonce}`)
+      .update(`${labels.vacancy}${kind}\0${address}\0${nonce}`)
       .digest("hex");
   return { request: nonce + tag("request"), reply: tag("reply") };
 }

@@ -8,6 +8,7 @@
  */
 import { ByteReader, ByteWriter, putSafe64 } from "../../base/bytes.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { labels } from "../../base/labels.ts";
 import { activeKey } from "../../control/document.ts";
 import { BatchSealer, sealingKeysBytes } from "../../crypto/batch-sealer.ts";
 import { type AeadKey, keyBytes, type Primitives } from "../../platform/crypto/primitives.ts";
@@ -15,7 +16,7 @@ import type { NodeContext } from "../../replica/node-context.ts";
 
 const magic = Buffer.from("STRMSNAP", "latin1");
 const version = 1;
-const domain = Buffer.from("strongroom/1/snapshot\0", "latin1");
+const domain = Buffer.from(labels.snapshot, "latin1");
 export const snapshotSaltBytes = 32;
 /** The size of the number and the flag that precede the nonce. */
 const aadBytes = 9;

@@ -1,5 +1,5 @@
 /**
- * The interface of a KEK provider. A KEK only wraps DEKs, and is never stored on the cluster's
+ * The interface of a KEK provider. A KEK only wraps DEKs, and belongs outside the cluster's
  * disks. The node uses it at startup and for key changes, never for a read or write. Every wrapped
  * key is authenticated together with its cluster, purpose and key id, so it cannot be unwrapped in
  * any other context.

@@ -12,6 +12,7 @@
 import { assert } from "../../base/assert.ts";
 import { ByteReader, ByteWriter } from "../../base/bytes.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { labels } from "../../base/labels.ts";
 import { BatchSealer, sealingKeysBytes } from "../../crypto/batch-sealer.ts";
 import {
   type AeadKey,
@@ -30,7 +31,7 @@ export const recordSaltBytes = 32;
 /** `previous` of a timeline's first record. */
 export const noRecordDigest: Uint8Array = new Uint8Array(hashBytes);
 const textAt = recordHeaderBytes + nonceBytes;
-const domain = Buffer.from("strongroom/1/backup\0", "latin1");
+const domain = Buffer.from(labels.backupRecord, "latin1");
 
 export interface RecordHeader extends TimelinePlace {
   /** Consecutive, starting at 1. */

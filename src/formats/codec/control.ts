@@ -12,6 +12,7 @@ import { assert } from "../../base/assert.ts";
 import type { KeyId } from "../../base/brand.ts";
 import { ByteReader, ByteWriter } from "../../base/bytes.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { labels } from "../../base/labels.ts";
 import { entryHeaderBytes, entryHeaderIn, opcode } from "./log-entry.ts";
 import {
   type Registration,
@@ -40,7 +41,7 @@ const controlVersion = 1;
 export const clusterBytes = 16;
 /** `mac key_id u32 | HMAC 32`. */
 export const trailerBytes = 36;
-const domain = Buffer.from("strongroom/1/control\0", "latin1");
+const domain = Buffer.from(labels.controlEntry, "latin1");
 
 /** A DEK in the bootstrap entry. */
 export interface BootstrapKey {

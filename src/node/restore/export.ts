@@ -12,6 +12,7 @@ import { RdbEncoder, readAt } from "../../backup/read/rdb.ts";
 import { RdbFile } from "../../backup/read/rdb-file.ts";
 import { checkSignal } from "../../backup/read/source.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { labels } from "../../base/labels.ts";
 import type { Disk } from "../../base/ports.ts";
 import { erasedLater } from "../../key-management/erasure/restored.ts";
 import { ScratchDisk } from "../../platform/disk/scratch.ts";
@@ -55,7 +56,7 @@ export function checkFile(disk: Disk, file: string): void {
 async function scratchFor({ disk, random, primitives }: NodeSystem, cut: Cut, directory: string) {
   const { content } = await cut.overview.reader.base(cut.base.record);
   const partKeys = content.segments.flatMap(({ parts }) => parts.map(({ key }) => key));
-  const secret = Buffer.concat([Buffer.from("strongroom/1/export\0"), ...partKeys]);
+  const secret = Buffer.concat([Buffer.from(labels.exportCopy), ...partKeys]);
   const scratch = new ScratchDisk(disk, random, { directory, key: primitives.sha256(secret) });
   secret.fill(0);
   const downloads = `${directory}/${folders.downloaded}`;

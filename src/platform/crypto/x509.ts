@@ -16,6 +16,7 @@ import {
 import { isIP } from "node:net";
 import { AsnConvert, OctetString } from "@peculiar/asn1-schema";
 import * as x509 from "@peculiar/asn1-x509";
+import { labels } from "../../base/labels.ts";
 import type { Random } from "../../base/ports.ts";
 
 /** PEM texts. */
@@ -92,7 +93,7 @@ export function issueCredentials(
   random: Random,
   urisFor: (publicKey: Buffer) => string[] = () => [],
 ): Credentials {
-  const derived = createHmac("sha256", secret).update("strongroom/1/member/authority").digest();
+  const derived = createHmac("sha256", secret).update(labels.etcdAuthority).digest();
   const authority = partyOf("Strongroom etcd authority", derived);
   const own = partyOf("Strongroom machine", random.secret(32, "certificate-key"));
   const names = [

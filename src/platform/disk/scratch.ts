@@ -10,6 +10,7 @@
 import { createHmac } from "node:crypto";
 import { resolve } from "node:path";
 import { assert } from "../../base/assert.ts";
+import { labels } from "../../base/labels.ts";
 import type { Disk, DiskFile, FileStatus, OpenOptions, Random } from "../../base/ports.ts";
 import { readEach } from "./read-many.ts";
 import { contentBytes, fromSectors, headerBytes, ScratchFile, toSectors } from "./scratch-file.ts";
@@ -59,7 +60,7 @@ export class ScratchDisk implements Disk, Disposable {
 
   #derive(use: "file" | "check", header: Buffer): Buffer {
     assert(!this.#isDisposed, "the scratch key has been zeroed");
-    const hmac = createHmac("sha256", this.place.key).update(`strongroom/1/scratch/${use}\0`);
+    const hmac = createHmac("sha256", this.place.key).update(`${labels.scratchFile}${use}\0`);
     return hmac.update(header.subarray(0, saltBytes)).digest();
   }
 

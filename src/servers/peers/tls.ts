@@ -12,6 +12,7 @@
  */
 import { constants, createHmac } from "node:crypto";
 import type { ConnectionOptions, TLSSocket, TlsOptions } from "node:tls";
+import { labels } from "../../base/labels.ts";
 
 /** Node accepts external keys in TLS 1.3 only with a cipher that uses SHA-256. */
 const version = {
@@ -32,7 +33,7 @@ export class PeerTls {
   /** @param sharedKey - 32 bytes that all members know. The object keeps only derived keys. */
   constructor(sharedKey: Buffer) {
     const derive = (use: string): Buffer =>
-      createHmac("sha256", sharedKey).update(`strongroom/1/peer/${use}`).digest();
+      createHmac("sha256", sharedKey).update(`${labels.peerLink}${use}`).digest();
     this.psk = derive("tls");
     this.proofKey = derive("proof");
     this.identity = derive("name").toString("hex", 0, 16);

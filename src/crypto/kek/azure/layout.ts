@@ -9,6 +9,7 @@
 import { createHash } from "node:crypto";
 import { assert } from "../../../base/assert.ts";
 import { StrongroomError } from "../../../base/errors.ts";
+import { labels } from "../../../base/labels.ts";
 
 const aesForm = 1;
 const rsaForm = 2;
@@ -20,7 +21,6 @@ const tagBytes = 16;
 /** RSA with 2048 bits. Azure supports up to 4096. */
 export const modulusBytesMin = 256;
 const modulusBytesMax = 512;
-const domain = "strongroom azure rsa wrap 1\0";
 
 export interface AesWrap {
   readonly kind: "aes";
@@ -97,7 +97,7 @@ export function signedDigest(
 ): Uint8Array {
   assert(binding.length <= 255, "the binding is too long for its length field");
   return createHash("sha256")
-    .update(domain)
+    .update(labels.azureWrap)
     .update(Buffer.of(rsaForm))
     .update(Buffer.from(version, "hex"))
     .update(Buffer.of(binding.length))
