@@ -63,10 +63,8 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
   readonly transport: Transport;
   readonly totals = { commands: 0, reads: 0, inputBytes: 0, outputBytes: 0 };
   private isRevoked = false;
-  /** True once the node is stopping, so that further input is discarded. */
-  private isFinishing = false;
-  private hasDiscardedInput = false;
-  private isHalfClosed = false;
+  /** Once the node is stopping, further input is discarded. `discarding` means that some arrived. */
+  private stopPhase: "none" | "finishing" | "discarding" | "half-closed" = "none";
   /** True while a blocking command is on its way from one leader to the next. */
   private isRepeating = false;
   private parsing = false;
@@ -179,8 +177,8 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
   /** Processes bytes from the socket. They are valid during the call. */
   receive(chunk: Buffer, start: number, end: number): void {
     this.ahead.received();
-    this.hasDiscardedInput = this.isFinishing;
-    if (this.closed || this.isFinishing) return;
+    if (this.stopPhase === "finishing") this.stopPhase = "discarding";
+    if (this.closed || this.stopPhase !== "none") return;
     this.totals.reads++;
     this.totals.inputBytes += end - start;
     this.server.refreshClock();
@@ -330,7 +328,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
       this.transport.drain?.(null);
       return;
     }
-    this.isFinishing = true;
+    if (this.stopPhase === "none") this.stopPhase = "finishing";
     const { wait } = this;
     const waitsLong = wait.isUnbounded || wait.kind === "client-pause" || this.isRepeating;
     if (waitsLong || this.listens || this.lastCommand === "shutdown") this.closeAfterReplies();
@@ -339,11 +337,11 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
 
   /** A client that is still sending must close the connection itself, once it has read the end. */
   private linger(): void {
-    if (!this.hasDiscardedInput) {
+    if (this.stopPhase === "finishing") {
       if (this.server.nowMs - this.activeMs >= lingerMs) this.closeAfterReplies();
     } else if (this.transport.halfClose === undefined) this.closeAfterReplies();
-    else if (!this.isHalfClosed) {
-      this.isHalfClosed = true;
+    else if (this.stopPhase === "discarding") {
+      this.stopPhase = "half-closed";
       this.writer.close();
       this.transport.halfClose();
     }
