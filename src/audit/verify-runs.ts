@@ -75,7 +75,7 @@ export class RunVerifier {
   add(raw: string, place: string): void {
     const text = withoutChain(raw);
     const line = JSON.parse(raw) as RunLine;
-    const run = this.runs.get(line.run) ?? {
+    const run: Run = this.runs.get(line.run) ?? {
       last: null,
       pending: [],
       isCovered: false,
