@@ -5,6 +5,7 @@
  */
 import { copyFileSync, globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { noticesOf } from "./notices.ts";
 
 const sources = join(import.meta.dirname, "../console");
 
@@ -13,8 +14,11 @@ export const consolePackages = ["preact", "@connectrpc/connect-web"];
 
 export async function buildConsole(folder: string): Promise<void> {
   const { build } = await import("rolldown");
-  const license = readFileSync(join(sources, "../node_modules/preact/LICENSE"), "utf8");
-  const postBanner = `/* Contains Connect and Protobuf-ES (Apache-2.0), and Preact:\n${license}*/`;
+  const notices = [...consolePackages, "@connectrpc/connect", "@bufbuild/protobuf"].flatMap(
+    (name) => noticesOf(join(sources, "../node_modules", name)),
+  );
+  const text = [...new Set(notices)].join("\n\n");
+  const postBanner = `/* Contains Preact, Connect and Protobuf-ES.\n\n${text}\n*/`;
   await build({
     input: join(sources, "main.tsx"),
     platform: "browser",

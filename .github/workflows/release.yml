@@ -11,6 +11,9 @@ jobs:
   test:
     uses: ./.github/workflows/test.yml
 
+  advisories:
+    uses: ./.github/workflows/advisories.yml
+
   build:
     runs-on: ubuntu-24.04
     # The image and the Debian package take their libraries from the build machine.
@@ -32,6 +35,7 @@ jobs:
           init-shell: none
       - run: sh scripts/apt.sh gcc libc6-dev gcc-aarch64-linux-gnu libc6-dev-arm64-cross
       - run: npm run release
+      - run: sh scripts/verify-node.sh release/strongroom-*-linux-*.tar.gz
       - uses: actions/upload-artifact@v4
         with:
           name: release
@@ -40,7 +44,7 @@ jobs:
 
   # Creates a draft, which a maintainer reviews and publishes.
   draft:
-    needs: [test, build]
+    needs: [test, advisories, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:

@@ -31,7 +31,7 @@ function placeDocuments(top: string, version: string, timeS: number): void {
   const page = "share/man/man1/strongroom.1";
   pack(join(top, "usr", `${page}.gz`), readFileSync(join(own, page)));
   renameSync(join(own, "share/bash-completion"), join(top, "usr/share/bash-completion"));
-  const licenses = ["THIRD-PARTY-LICENSES", "NODE-LICENSE", "ETCD-LICENSES"];
+  const licenses = ["NOTICE", "THIRD-PARTY-LICENSES", "NODE-LICENSE", "ETCD-LICENSES"];
   for (const name of ["README.md", "SECURITY.md", "docs", "ops", ...licenses])
     renameSync(join(own, name), join(doc, name));
   pack(join(doc, "NEWS.gz"), source("CHANGELOG.md"));

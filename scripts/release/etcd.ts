@@ -2,16 +2,12 @@
  * Builds etcd from its Go modules, and collects their licenses.
  * @module
  */
-import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Arch, cpus, put, ReleaseError, root, run } from "./tools.ts";
+import { licenseTexts } from "../notices.ts";
+import { type Arch, cpus, put, ReleaseError, root, run, source } from "./tools.ts";
 
-/** The license and notice files at the top of a package or module. */
-export function licenseTexts(folder: string): string[] {
-  return readdirSync(folder, { withFileTypes: true })
-    .filter((file) => file.isFile() && /^(licen[cs]e|notice|copying|patents)/i.test(file.name))
-    .map((file) => readFileSync(join(folder, file.name), "utf8"));
-}
+/** Go would prefer a newer toolchain of the build machine, which the SBOM does not name. */
+export const goVersion = /^toolchain go(.+)/m.exec(source("scripts/etcd/go.mod"))?.[1];
 
 /** Prints the name, version and folder of the module of each package that is not ours or Go's. */
 const moduleFormat =
@@ -29,7 +25,12 @@ function licenseOf(line: string): string {
  * @param sources - The folder of the main package in the repository.
  */
 export function buildEtcd(arch: Arch, sources: string, top: string, program: string): void {
-  const environment = { CGO_ENABLED: "0", GOOS: "linux", GOARCH: cpus[arch].debian };
+  const environment = {
+    CGO_ENABLED: "0",
+    GOOS: "linux",
+    GOARCH: cpus[arch].debian,
+    GOTOOLCHAIN: `go${goVersion}`,
+  };
   const go = (...words: string[]) => run(["go", ...words], join(root, sources), environment).trim();
   go("build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", join(top, program), ".");
   const modules = new Set(go("list", "-buildvcs=false", "-deps", "-f", moduleFormat).split(/\n+/));

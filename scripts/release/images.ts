@@ -7,7 +7,7 @@ import { mkdirSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { buildEtcd } from "./etcd.ts";
 import { userId, writeImage } from "./oci.ts";
-import { type Arch, cpus, downloadDebian, put, type Release, root, run } from "./tools.ts";
+import { type Arch, cpus, downloadDebian, put, type Release, root, run, source } from "./tools.ts";
 import { buildTree } from "./tree.ts";
 
 const basePackages = ["libc6", "libstdc++6", "libgcc-s1", "busybox"];
@@ -19,7 +19,10 @@ export const debianPackages: { name: string; version: string; arch: string }[] =
 
 function unpackBase(arch: Arch, top: string): void {
   const downloads = `${top}-packages`;
-  downloadDebian(arch, basePackages, downloads);
+  // The notices of GCC's libraries are links into a package whose name contains its version.
+  const gccBase = /gcc-\d+-base/.exec(run(["dpkg-query", "--status", "libgcc-s1"])) ?? [];
+  downloadDebian(arch, [...basePackages, ...gccBase], downloads);
+  const sources = new Set<string>();
   for (const file of readdirSync(downloads)) {
     run(["dpkg-deb", "--extract", file, top], downloads);
     const control = run(["dpkg-deb", "--field", file], downloads);
@@ -28,7 +31,13 @@ function unpackBase(arch: Arch, top: string): void {
     put(join(top, "var/lib/dpkg/status.d", field("Package")), control);
     const [name, version, own] = ["Package", "Version", "Architecture"].map(field);
     debianPackages.push({ name, version, arch: own });
+    // Debian Policy 5.6.1: the field has a name and a version only where they differ.
+    const [sourceName, sourceVersion] = field("Source").split(/[ ()]+/);
+    sources.add(`  ${sourceName || name}=${sourceVersion || version}\n`);
   }
+  const offer = source("ops/image/SOURCE-OFFER") + [...sources].join("");
+  put(join(top, "usr/share/doc/SOURCE-OFFER"), offer);
+  run(["cp", "-a", "/usr/share/common-licenses", join(top, "usr/share")]);
   rmSync(join(top, `usr/lib/${cpus[arch].gnu}-linux-gnu/gconv`), { recursive: true });
   for (const name of applets) symlinkSync("busybox", join(top, "bin", name));
   run(["cp", "-L", "/etc/os-release", join(top, "etc")]);

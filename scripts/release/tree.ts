@@ -13,9 +13,10 @@ import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 
 import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
 import { consolePackages } from "../console.ts";
+import { licenseTexts, noticesOf } from "../notices.ts";
 import { buildAddon } from "./addon.ts";
 import { closureOf, type Locked, locked } from "./dependencies.ts";
-import { buildEtcd, licenseTexts } from "./etcd.ts";
+import { buildEtcd } from "./etcd.ts";
 import { bashCompletion, manualPage } from "./manual.ts";
 import { type Arch, cache, put, type Release, ReleaseError, root, run, source } from "./tools.ts";
 
@@ -47,18 +48,16 @@ function nodeFolder(arch: Arch): string {
   return folder;
 }
 
-function licenseOf({ name, version, license, path }: Locked): string {
-  const texts = licenseTexts(join(root, path));
-  return [`==== ${name} ${version} (${license})`, ...texts].join("\n\n");
-}
-
-/** The stemmers were generated from Snowball's sources, but their package omits its notice. */
-function thirdPartyLicenses(): string {
-  return [
-    ...containedPackages().map(licenseOf),
-    "==== Snowball, in @orama/stemmers (BSD-3-Clause)",
-    source("ops/tarball/SNOWBALL-LICENSE"),
-  ].join("\n\n");
+/** The SDKs keep their comments, because they are not bundled. Rolldown adds its helpers. */
+export function thirdPartyLicenses(): string {
+  const bundled = closureOf([...Object.keys(manifest.dependencies), ...consolePackages]);
+  const sections = [...containedPackages(), locked("rolldown")].flatMap(
+    ({ name, version, license, path }) => {
+      const collect = bundled.some((one) => one.path === path) ? noticesOf : licenseTexts;
+      return [`==== ${name} ${version} (${license})`, ...collect(join(root, path))];
+    },
+  );
+  return sections.join("\n\n");
 }
 
 /** The files that all CPUs share. */
@@ -85,7 +84,7 @@ function commonTree({ work, version, timeS }: Release): string {
   put(join(top, "THIRD-PARTY-LICENSES"), thirdPartyLicenses());
   // After `npm run docs`, the site's folder contains VitePress.
   const filter = (file: string) => file !== join(root, "docs/site");
-  const documents = ["LICENSE", "README.md", "SECURITY.md", "CHANGELOG.md", "docs"];
+  const documents = ["LICENSE", "NOTICE", "README.md", "SECURITY.md", "CHANGELOG.md", "docs"];
   for (const name of [...documents, "ops/alerts", "ops/grafana"])
     cpSync(join(root, name), join(top, name), { recursive: true, filter });
   return top;

@@ -79,7 +79,7 @@ const expected = {
 test("package: contains only product files, and leaves the clone unchanged", () => {
   const list = execFileSync("tar", ["-tzf", archive], { encoding: "utf8" }).trim().split("\n");
   const product = [
-    /^package\/(package\.json|README\.md|LICENSE)$/,
+    /^package\/(package\.json|README\.md|LICENSE|NOTICE)$/,
     /^package\/dist\/[\w/-]+(\.d\.ts|\.js|\.json)$/,
     /^package\/dist\/servers\/admin\/console\/web\/\w+\.(html|css|svg)$/,
     /^package\/dist\/bin\/supervise\.sh$/,

@@ -37,6 +37,7 @@ kill $! && wait $!
 step "etcd and its licenses are included"
 prints 'part of the cluster' "${bare[@]}" "$top/bin/strongroom" cluster init --setup-only \
   --announce 127.0.0.1 --kek file:kek
+grep -q PUC-Rio "$top/NOTICE"
 grep -q '^==== go.etcd.io/etcd/server/v3 ' "$top/ETCD-LICENSES"
 
 step "the cloud SDKs load, and completion works"
