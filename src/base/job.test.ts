@@ -46,7 +46,7 @@ test("job: the interval counts from the end of a run", async () => {
 
 test("job: the end of its state aborts a run without an alarm", async () => {
   const rig = new Rig();
-  const job = rig.add({ alarm: "a" }, (signal) => rig.time.scheduler.delay(60_000, signal));
+  const job = rig.add({ alarm: "clock" }, (signal) => rig.time.scheduler.delay(60_000, signal));
   await rig.pass(100);
   rig.state?.abort();
   await job.idle();
@@ -60,7 +60,7 @@ test("job: the end of its state aborts a run without an alarm", async () => {
 
 test("job: a run in the next state waits for the run that was aborted", async () => {
   const rig = new Rig();
-  const job = rig.add({ alarm: "a" }, () => rig.time.scheduler.delay(500).then(fail));
+  const job = rig.add({ alarm: "clock" }, () => rig.time.scheduler.delay(500).then(fail));
   await rig.pass(100);
   rig.state?.abort();
   rig.state = new AbortController();
@@ -83,12 +83,12 @@ test("job: the backoff grows, and both success and progress reset it", async () 
 
 test("job: a failure is reported after the grace period, and again after ten minutes", async () => {
   const rig = new Rig();
-  rig.add({ alarm: "a", graceMs: 500, backoff: 100 }, fail);
+  rig.add({ alarm: "clock", graceMs: 500, backoff: 100 }, fail);
   await rig.pass(500);
   expect(rig.alarms).toEqual([]);
   expect(rig.runner.failing).toEqual([]);
   await rig.pass(5000);
-  expect(rig.alarms).toEqual(["a KEK_UNAVAILABLE"]);
+  expect(rig.alarms).toEqual(["clock KEK_UNAVAILABLE"]);
   expect(rig.runner.failing).toEqual([{ name: "job", problem: outage.explain() }]);
   await rig.time.advance(600_000);
   await rig.pass(500);
@@ -98,7 +98,7 @@ test("job: a failure is reported after the grace period, and again after ten min
 test("job: a slow retry that succeeds raises no alarm", async () => {
   const rig = new Rig();
   const run = () => (rig.starts.length === 1 ? fail() : rig.time.scheduler.delay(2000));
-  rig.add({ alarm: "a", graceMs: 500, backoff: 100 }, run);
+  rig.add({ alarm: "clock", graceMs: 500, backoff: 100 }, run);
   await rig.pass(3000);
   expect(rig.starts).toEqual([0, 100, 2100]);
   expect(rig.alarms).toEqual([]);
@@ -107,18 +107,18 @@ test("job: a slow retry that succeeds raises no alarm", async () => {
 test("job: jobs that share an alarm raise it once, and again when its cause changes", async () => {
   const rig = new Rig();
   let isDue = true;
-  rig.add({ alarm: "a", isDue: () => isDue }, fail, "cause");
-  rig.add({ alarm: "a" }, () => Promise.reject(new StrongroomError("BACKUP_BEHIND")), "effect");
+  rig.add({ alarm: "clock", isDue: () => isDue }, fail, "cause");
+  rig.add({ alarm: "clock" }, () => Promise.reject(new StrongroomError("BACKUP_BEHIND")), "effect");
   await rig.pass(2000);
-  expect(rig.alarms).toEqual(["a KEK_UNAVAILABLE"]);
+  expect(rig.alarms).toEqual(["clock KEK_UNAVAILABLE"]);
   isDue = false;
   await rig.pass(2000);
-  expect(rig.alarms).toEqual(["a KEK_UNAVAILABLE", "a BACKUP_BEHIND"]);
+  expect(rig.alarms).toEqual(["clock KEK_UNAVAILABLE", "clock BACKUP_BEHIND"]);
 });
 
 test("job: a failure and its backoff end with the state", async () => {
   const rig = new Rig();
-  const job = rig.add({ alarm: "a", backoff: 60_000 }, fail);
+  const job = rig.add({ alarm: "clock", backoff: 60_000 }, fail);
   await rig.pass(200);
   expect(job.problem).toBe(outage.explain());
   rig.state?.abort();
@@ -131,15 +131,15 @@ test("job: a failure and its backoff end with the state", async () => {
 
 test("job: a single failure raises its alarm even if the job is then no longer due", async () => {
   const rig = new Rig();
-  rig.add({ alarm: "a", isDue: () => rig.starts.length === 0 }, fail);
+  rig.add({ alarm: "clock", isDue: () => rig.starts.length === 0 }, fail);
   await rig.pass(500);
-  expect(rig.alarms).toEqual(["a KEK_UNAVAILABLE"]);
+  expect(rig.alarms).toEqual(["clock KEK_UNAVAILABLE"]);
   expect(rig.runner.failing).toEqual([]);
 });
 
 test("job: the status does not quote the message of a bug", async () => {
   const rig = new Rig();
-  rig.add({ alarm: "a" }, () => Promise.reject(new TypeError("user data")));
+  rig.add({ alarm: "clock" }, () => Promise.reject(new TypeError("user data")));
   await rig.pass(200);
   expect(rig.runner.failing).toHaveLength(1);
   expect(JSON.stringify(rig.runner.failing)).not.toContain("user data");

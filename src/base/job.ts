@@ -8,7 +8,7 @@
  * before the previous one has returned.
  * @module
  */
-import type { Alarm } from "./alarm.ts";
+import type { Alarm, AlarmEvent } from "./alarm.ts";
 import { assert } from "./assert.ts";
 import { isStrongroomError } from "./errors.ts";
 import type { Clock } from "./ports.ts";
@@ -41,7 +41,7 @@ export interface JobOptions {
    * that fails. Without an event, an expected failure only appears in the status, and a bug becomes
    * an unhandled rejection, which ends the process.
    */
-  readonly alarm?: string;
+  readonly alarm?: AlarmEvent;
   /** If the job keeps failing, the alarm is repeated after this long. Default: 10 min. */
   readonly repeatAlarmMs?: number;
 }

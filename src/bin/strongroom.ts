@@ -13,7 +13,7 @@ import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { setFlagsFromString } from "node:v8";
 import type { Audit } from "../audit/event.ts";
-import type { AlarmListener } from "../base/alarm.ts";
+import { type AlarmListener, alarmMessages } from "../base/alarm.ts";
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { installCollector } from "../base/garbage.ts";
 import {
@@ -25,7 +25,6 @@ import {
 import { type CliContext, isDisposable } from "../cli/context.ts";
 import type { Supervised } from "../cli/machine/supervised.ts";
 import { exitStatus, type Parts, run } from "../cli/program.ts";
-import { alarmMessages } from "../cli/serve/alarms.ts";
 import { startsNode } from "../cli/serve/commands.ts";
 import { type Logger, loggableFields, openLogger } from "../cli/serve/logger.ts";
 import type { ServedNode, StartHooks } from "../cli/serve/serve.ts";
@@ -84,7 +83,11 @@ function homeOrNone(): string {
 
 function alarmOf(logger: Logger): AlarmListener {
   return (event, detail, error) => {
-    logger.error({ event, detail }, alarmMessages[event] ?? event);
+    // Every node that joins a cluster receives a snapshot.
+    logger[event === "snapshot-received" ? "info" : "error"](
+      { event, detail },
+      alarmMessages[event],
+    );
     // After a failed write the process must stop, because the state of the disk is unknown.
     const failedWrites = ["LOG_WRITE_FAILED", "STORE_WRITE_FAILED", "STORE_TAIL_CHANGED"] as const;
     if (event === "halted" && isStrongroomError(error, ...failedWrites))

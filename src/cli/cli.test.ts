@@ -300,10 +300,9 @@ test("keygen: 32 bytes, mode 0600, never overwrites a file", async () => {
   const before = readFileSync(path);
   expect(await strongroom("keygen", "--out", path)).toBe(1);
   expect(readFileSync(path)).toEqual(before);
-  expect(await strongroom("keygen", "--out", join(home, "no", "kek"))).toBe(1);
-  expect(err.join("\n")).toMatch(
-    /\[KEYGEN_FAILED\].*already exists[\s\S]*\[KEYGEN_FAILED\].*ENOENT/,
-  );
+  expect(err.join("\n")).toMatch(/\[KEYGEN_FAILED\].*already exists/);
+  expect(await strongroom("keygen", "--out", join(home, "new", "kek"))).toBe(0);
+  expect(statSync(join(home, "new")).mode & 0o777).toBe(0o700);
   expect(await strongroom("keygen")).toBe(2);
 });
 

@@ -14,18 +14,28 @@ import { foreignNames, holdsData } from "../replica/api/data-directory.ts";
 import { type CliContext, isDisposable } from "./context.ts";
 
 const kekBytes = 32;
+const reasons: Readonly<Record<string, string>> = {
+  EEXIST: "the file already exists, and a key is never overwritten",
+  EACCES: "permission denied; create the directory as root, and give it to the node's user",
+};
 
 function failure(path: string, cause: unknown): StrongroomError {
   const code = (cause as NodeJS.ErrnoException).code ?? "unknown";
-  const why = code === "EEXIST" ? "the file already exists" : code;
+  const why = reasons[code] ?? code;
   return new StrongroomError("KEYGEN_FAILED", `${path}: ${why}`, { cause });
 }
 
 /**
- * Writes a new key file (O_EXCL, mode 0600) and syncs it before it returns.
+ * Writes a new key file (O_EXCL, mode 0600) and syncs it before it returns. Creates missing
+ * directories with mode 0700.
  * @throws KEYGEN_FAILED if `path` exists or cannot be written.
  */
 export function makeKeyFile(disk: Disk, random: Random, path: string): void {
+  try {
+    if (disk.status(dirname(path)) === null) disk.makeDirectory(dirname(path));
+  } catch (cause) {
+    throw failure(dirname(path), cause);
+  }
   const key = random.secret(kekBytes, "kek");
   try {
     const file = disk.open(path, { mode: "create" });
@@ -112,11 +122,6 @@ export function defaultKeyFile(context: CliContext, places: Places): DefaultKey 
     );
   if (isThere(disk, path)) return { path, made: false };
   whereUsable(dataDir, () => checkNew(context, places, path));
-  try {
-    disk.makeDirectory(dirname(path));
-  } catch (cause) {
-    throw failure(dirname(path), cause);
-  }
   makeKeyFile(disk, random, path);
   return { path, made: true };
 }

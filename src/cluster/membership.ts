@@ -150,7 +150,7 @@ export class Membership implements ClusterRole {
     const machines = NodeMachines.of(replica);
     if (machines !== null) {
       addMemberFileJob(replica);
-      const remembering = { everyMs: retryMs, alarm: "member-file-failed" };
+      const remembering = { everyMs: retryMs, alarm: "member-file-failed" } as const;
       jobs.whileServing("machine-nodes", remembering, () => machines.rememberNodes());
     }
     const checking: JobOptions = { everyMs: 2000, backoff: 5000, alarm: "etcd-refuses" };
@@ -165,7 +165,7 @@ export class Membership implements ClusterRole {
       enrolled = self.incarnation;
     });
     const mustRegister = (): boolean => !log.leads && this.follows && !registration.done;
-    const registering = { ...every(mustRegister), alarm: "disk-full" };
+    const registering = { ...every(mustRegister), alarm: "disk-full" } as const;
     jobs.whileServing("storage-registration", registering, () => this.register());
     // The leader adds the groups that it has accepted to the replicated list.
     const changes = () => listChanges(engine.slots.rows, trust.accepted);

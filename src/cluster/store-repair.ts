@@ -153,7 +153,7 @@ export function addStoreRepairJob(
     isStrongroomError(state.haltedBy, "STORE_RECORD_DAMAGED") && replica.entryGuard.remedy === null;
   const isNeeded = (): boolean => scrubber.isCorrupted && (state.fault === null || isStuck());
   const isDue = (): boolean => isNeeded() && replacement.mayBeginRepair;
-  const options = { isDue, everyMs: 1000, alarm: "store-repair-waits" };
+  const options = { isDue, everyMs: 1000, alarm: "store-repair-waits" } as const;
   jobs.whileServing("store-repair", options, async (signal) => {
     const isOver = (): boolean => signal.aborted || !isNeeded();
     const peers = await peersOf(node, log);

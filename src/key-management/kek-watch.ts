@@ -136,7 +136,7 @@ export function addKekCheckJob(replica: Replica): void {
 /** Renews the credentials that would otherwise expire while the node is running. */
 export function addKekRenewalJob({ jobs, node: { kekSet } }: Replica): void {
   const due = () => kekSet.keks.filter(({ renewal }) => renewal?.isDue() === true);
-  const options = { alarm: "kek-renewal-failed", isDue: () => due().length > 0 };
+  const options = { alarm: "kek-renewal-failed", isDue: () => due().length > 0 } as const;
   jobs.whileServing("kek-renewal", options, async () => {
     const results = await Promise.allSettled(due().map(({ renewal }) => renewal?.run()));
     for (const result of results) if (result.status === "rejected") throw result.reason;

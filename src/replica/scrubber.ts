@@ -133,7 +133,7 @@ export class Scrubber {
     const isDue = (): boolean => this.isPassDue;
     this.passJob = jobs.whileServing("scrub", { isDue, alarm }, (signal) => this.pass(signal));
     const hasWork = (): boolean => store.suspects.size > 0 || this.dueFindings.length > 0;
-    const checking = { isDue: hasWork, alarm, everyMs: 1000 };
+    const checking = { isDue: hasWork, alarm, everyMs: 1000 } as const;
     jobs.whileServing("scrub-findings", checking, (signal) => this.examine(signal));
   }
 

@@ -125,6 +125,13 @@ test.each(failing)("cli: the input %j fails", async (lines) => {
   expect(await ended).toBe(false);
 });
 
+test("cli: a server that accepts the connection but never replies is given up", async () => {
+  server.process?.signal("SIGSTOP");
+  onTestFinished(() => server.process?.signal("SIGCONT"));
+  const { status, output } = await cli("-p", String(server.port), "PING");
+  expect([status, output]).toEqual([1, expect.stringContaining("no reply within 15 s")]);
+});
+
 test("cli: a command is not sent if it is interrupted while it is connecting", async () => {
   const address = { host: "127.0.0.1", port: server.port, tls: null };
   const session = new Session({ address, login: [password], database: "0" });

@@ -230,6 +230,9 @@ function sameTree(
   // Strongroom runs every script that is in memory, even after EVAL_RO or in a failed transaction.
   if (command === "evalsha_ro" && String(one).startsWith("-NOSCRIPT")) return true;
   if (String(one).startsWith("-") && isOfValkey(args)) return true;
+  // Redis goes on to recommend a setting that Strongroom lacks.
+  if ([one, other].every((tree) => `${tree}`.startsWith("-ERR MODULE command not allowed.")))
+    return true;
   // Redis keeps the type for fields with an expiry after the last of them is gone.
   if (one === "$listpackex" && other === "$listpack") return true;
   if (command === "dump" && timedHashTypes.includes(String(one).charCodeAt(1)))

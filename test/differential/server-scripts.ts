@@ -45,6 +45,7 @@ function exchange(port: number, bytes: Buffer, expected?: string): Promise<strin
 
 function mask(text: string): string {
   return withoutModuleCategories(withoutModules(text))
+    .replace(/(MODULE command not allowed\.).*/g, "$1")
     .replace(/\$2\r\nid\r\n:\d+/g, "$2\r\nid\r\n:N")
     .replace(/\+\d+\.\d{6} \[0 127\.0\.0\.1:\d+\]/g, "+TIME [0 ADDRESS]");
 }

@@ -335,10 +335,4 @@ export const fileErrors = {
     kept: "all flushed data is durable",
     todo: "open the store again",
   },
-  STORE_CONTROL_UNSUPPORTED: {
-    retryable: false,
-    what: "this store cannot save control records atomically with the applied index",
-    kept: "nothing was opened or changed",
-    todo: "use the segment store",
-  },
 } as const satisfies Record<string, ErrorRow>;

@@ -78,7 +78,7 @@ export const toolErrors = {
   KEYGEN_FAILED: {
     retryable: false,
     what: "the key file could not be created",
-    kept: "an existing file is never overwritten",
+    kept: "no existing file was changed",
     todo:
       "use a path where no file exists, in a directory that you can write to; `npm start` uses " +
       "~/.strongroom unless --kek specifies another key",

@@ -6,12 +6,16 @@
  */
 import { splitAddress } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { withTimeout } from "../../base/timeout.ts";
 import type { ServerAddress } from "../../platform/net/outgoing.ts";
+import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import type { Word } from "../../resp/requests.ts";
 import { ReplyError, type Value } from "../../resp/values.ts";
 import { addressText, Connection } from "./connection.ts";
 import { printable } from "./format.ts";
 
+/** Longer than the work budget of a request that keeps the node busy. */
+const greetingMsMax = 15_000;
 const redirectionsMax = 5;
 /** After these, the server would no longer send one RESP2 reply for each command. */
 const unsupported = /^(hello 3|p?sync|replconf|client reply|[ps]?unsubscribe)( |$)/;
@@ -74,6 +78,14 @@ export class Session {
     const connection = await Connection.open(address);
     if (this.isClosed) connection.close();
     this.connection = connection;
+    return withTimeout(keepAliveScheduler, greetingMsMax, this.greet(connection), () => {
+      connection.close();
+      const detail = `${addressText(address)}: no reply within ${greetingMsMax / 1000} s`;
+      throw new StrongroomError("CLIENT_CONNECT_FAILED", detail);
+    });
+  }
+
+  private async greet(connection: Connection): Promise<boolean> {
     if (this.login.length > 0) this.check(await connection.call(["AUTH", ...this.login]));
     // PING reveals a wrong port or certificate before any command is at risk.
     const selects = this.database !== "0";

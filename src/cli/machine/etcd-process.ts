@@ -32,6 +32,7 @@ export const panics = {
 } as const;
 
 export const quotaBytes = 8 * 2 ** 30;
+const isFatal = /^(panic|fatal error): |"level":"(panic|fatal)"/;
 const mebibyte = 2 ** 20;
 
 /** @throws ETCD_PROGRAM_MISSING. */
@@ -122,7 +123,9 @@ export async function runEtcd(host: Host, processes: Supervisor, tls: Credential
   createInterface(child.stderr as Readable).on("line", (line) => {
     // etcd reports each listener that it closes as an error, and a stack trace after a panic.
     const isNoise = processes.stopping || panic !== "" || line.includes("Server closed");
-    const level = isNoise ? "debug" : "warn";
+    // It also reports errors that it recovers from during every join, which would alarm a person.
+    const isRoutine = host.context.redraw !== undefined && !isFatal.test(line);
+    const level = isNoise || isRoutine ? "debug" : "warn";
     panic ||= /^panic: (.*)/.exec(line)?.[1] ?? "";
     host.logger[level]({ etcd: line.replace(/,"stacktrace":.*/, "}") }, "a message from etcd");
   });

@@ -176,7 +176,10 @@ export class MachineRun {
       context.out("Protect the token like a copy of the data.");
       context.out(`\n  strongroom cluster join ${token} --announce HOST\n`);
     }
-    context.out("From now on, start this machine with `strongroom serve` and the same settings.");
+    context.out(
+      "From now on, start this machine through its service, if it has one, or otherwise with\n" +
+        "`strongroom serve` and the same settings.",
+    );
     if (request.options.setupOnly === true) this.end();
   }
 

@@ -4,97 +4,19 @@
  */
 
 import { type Audit, type AuditEvent, codeOf } from "../../audit/event.ts";
-import type { Alarm, AlarmListener } from "../../base/alarm.ts";
+import {
+  type Alarm,
+  type AlarmEvent,
+  type AlarmListener,
+  alarmMessages,
+} from "../../base/alarm.ts";
 import { errorTable, isStrongroomError } from "../../base/errors.ts";
 import { isSystemError } from "../../platform/disk/path-errors.ts";
 import { GrpcError } from "../../platform/net/grpc.ts";
 import { placeOf } from "../../platform/process/stack.ts";
 
-/** The list of all events. A test checks it against the calls in the source code. */
-export const alarmEvents = [
-  "backup-damaged",
-  "backup-failed",
-  "backup-gap",
-  "backup-hold-ended",
-  "backup-missing",
-  "backup-new-timeline",
-  "backup-not-shared",
-  "backup-unreadable",
-  "clearing",
-  "clock",
-  "clock-outvoted",
-  "command-blocked",
-  "control-noop",
-  "control-refused",
-  "data-dir-gone",
-  "directory-conflict",
-  "directory-unreachable",
-  "disk-full",
-  "document-refused",
-  "entry-dropped",
-  "entry-failed",
-  "entry-skipped",
-  "erasure-blocked",
-  "erasure-late",
-  "etcd-refuses",
-  "flush-failed",
-  "founding-waits",
-  "halted",
-  "history-forked",
-  "index-memory",
-  "job-suspended",
-  "kek-broken",
-  "kek-not-configured",
-  "kek-unavailable",
-  "kek-renewal-failed",
-  "kek-unhealthy",
-  "kek-wraps-missing",
-  "keyring-not-published",
-  "member-file-failed",
-  "leader-unreachable",
-  "leadership-failed",
-  "left-behind",
-  "life-refused",
-  "lock-soon",
-  "locked",
-  "log-continued",
-  "log-end-discarded",
-  "log-entry-corrupted",
-  "log-truncate",
-  "observer-failed",
-  "pages-lost",
-  "position-unrecorded",
-  "progress-unrecorded",
-  "record-damaged",
-  "recovery-needed",
-  "redis-replica-dropped",
-  "registration-waits",
-  "rejoin-failed",
-  "restart-needed",
-  "resync",
-  "rewrite-damaged",
-  "rewrite-failed",
-  "rotation-failed",
-  "scrub-failed",
-  "search-index-discarded",
-  "search-index-suspended",
-  "search-indexing-failed",
-  "segment-set-aside",
-  "sidecar-passed-over",
-  "sidecar-rebuilt",
-  "snapshot-received",
-  "snapshot-waits",
-  "store-corrupted",
-  "store-repair-waits",
-  "store-repaired",
-  "store-repairing",
-  "superseded",
-  "users-differ",
-  "work-crashed",
-] as const;
-
 /** Alarms that the audit log also records. */
-const audited: Readonly<Record<string, Pick<AuditEvent, "event" | "what">>> = {
+const audited: Partial<Record<AlarmEvent, Pick<AuditEvent, "event" | "what">>> = {
   halted: { event: "node", what: "halt" },
   locked: { event: "node", what: "lock" },
   superseded: { event: "node", what: "halt" },
@@ -117,7 +39,7 @@ export class AlarmCounts {
    * Each counter is created up front, because Prometheus cannot detect an increase from absent to
    * 1.
    */
-  readonly events = new Map<string, number>(alarmEvents.map((event) => [event, 0]));
+  readonly events = new Map<string, number>(Object.keys(alarmMessages).map((event) => [event, 0]));
   readonly codes = new Map<string, number>(Object.keys(errorTable).map((code) => [code, 0]));
   /** Counts an alarm, writes some events to the audit log, and calls the listener. */
   readonly alarm: Alarm;

@@ -89,7 +89,11 @@ export class SearchService implements SearchContext {
     this.indexer = new Indexer(deps);
     this.groups = new ClusterSearch(deps, engine, (name) => this.localNamed(name));
     this.waiting = new WaitingClients(deps.clock, deps.scheduler);
-    const options = { isDue: () => this.isDue, backoff: 1000, alarm: "search-indexing-failed" };
+    const options = {
+      isDue: () => this.isDue,
+      backoff: 1000,
+      alarm: "search-indexing-failed",
+    } as const;
     this.job = deps.jobs.whileServing(indexingJob, options, (signal) => this.run(signal));
     const scanOptions = { isDue: () => !this.scans.isEmpty, alarm: options.alarm };
     this.scanJob = deps.jobs.whileServing("vector-scans", scanOptions, (signal) =>

@@ -8,9 +8,8 @@ import { writeModules } from "../../modules.ts";
 import { adminFlags, command, container } from "../define.ts";
 
 const refusal =
-  'ERR MODULE command not allowed. If the enable-module-command option is set to "local", you ' +
-  "can run it from a local connection, otherwise you need to set this option in the " +
-  "configuration file, and then restart the server.";
+  "ERR MODULE command not allowed. Strongroom cannot load or unload modules, so nothing was " +
+  "changed. MODULE LIST shows the ones that are built in.";
 
 function refused(name: string, arity: number, since: string, syntax: string): ServerCommand {
   const flags = ["admin", "noscript", "no_async_loading"];
