@@ -5,6 +5,7 @@
  */
 import { writeFileSync } from "node:fs";
 import { errorTable } from "../src/base/errors.ts";
+import { stableCodes } from "./stable-errors.ts";
 
 interface Row {
   readonly retryable: boolean;
@@ -16,9 +17,10 @@ interface Row {
 const introduction = `# Errors
 
 Generated from \`src/base/errors.ts\` by \`npm run errors:doc\`. An error is printed as
-\`[CODE] what is wrong; what is safe; what to do\`. Programs should use only the code: texts may
-change, but a code never changes its meaning. "Retry" says whether the same request can succeed
-later without a change. Errors never contain keys, key names or values.
+\`[CODE] what is wrong; what is safe; what to do\`. Texts may change. Programs may rely on a
+*stable* code, which keeps its name and meaning in all 1.x versions. A *diagnostic* code is for
+people, and a minor release may rename or remove it. "Retry" says whether the same request can
+succeed later without a change. Errors never contain keys, key names or values.
 `;
 
 /** Starts the text with a capital letter and ends it with a full stop. */
@@ -40,6 +42,7 @@ export function renderErrors(table: Readonly<Record<string, Row>>): string {
         `- **What is safe:** ${sentence(row.kept)}`,
         `- **What to do:** ${sentence(row.todo)}`,
         `- **Retry:** ${row.retryable ? "may succeed later." : "fails until you fix the cause."}`,
+        `- **Code:** ${stableCodes.has(code) ? "stable" : "diagnostic"}.`,
         "",
       ].join("\n");
     });

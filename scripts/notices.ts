@@ -13,6 +13,15 @@ export function licenseTexts(folder: string): string[] {
     .map((file) => readFileSync(join(folder, file.name), "utf8"));
 }
 
+/** For a package without any notice: the license section of its README, or else its author. */
+export function attributionOf(folder: string): string {
+  const read = (name: string): string => readFileSync(join(folder, name), "utf8");
+  const readme = globSync("README.md", { cwd: folder }).map(read).join();
+  const section = /^Copyright .*\s+Permission is hereby[\s\S]*?IN THE\s+SOFTWARE\./m.exec(readme);
+  const { author = "its contributors" } = JSON.parse(read("package.json"));
+  return section?.[0] ?? `By ${author.name ?? author}, under the standard text of that license.`;
+}
+
 const comment = /^\s*\/\*[\s\S]*?\*\/|(?:^\/\/.*\r?\n)+/gm;
 const copyright = /copyright (\(c\)|©|\d{4})|\(c\) \d{4}|@license/i;
 

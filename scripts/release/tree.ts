@@ -13,7 +13,7 @@ import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 
 import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
 import { consolePackages } from "../console.ts";
-import { licenseTexts, noticesOf } from "../notices.ts";
+import { attributionOf, licenseTexts, noticesOf } from "../notices.ts";
 import { buildAddon } from "./addon.ts";
 import { closureOf, type Locked, locked } from "./dependencies.ts";
 import { buildEtcd } from "./etcd.ts";
@@ -54,7 +54,8 @@ export function thirdPartyLicenses(): string {
   const sections = [...containedPackages(), locked("rolldown")].flatMap(
     ({ name, version, license, path }) => {
       const collect = bundled.some((one) => one.path === path) ? noticesOf : licenseTexts;
-      return [`==== ${name} ${version} (${license})`, ...collect(join(root, path))];
+      const text = collect(join(root, path)).join("\n\n") || attributionOf(join(root, path));
+      return [`==== ${name} ${version} (${license})`, text];
     },
   );
   return sections.join("\n\n");

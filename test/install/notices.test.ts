@@ -11,6 +11,8 @@ test("notices: copyright comments survive the bundler", () => {
   const text = thirdPartyLicenses();
   for (const holder of ["2008 Google Inc", "Buf Technologies", "The Connect Authors"])
     expect(text).toContain(holder);
+  expect(text).toMatch(/==== data-uri-to-buffer .*\s+Copyright/);
+  expect(text).not.toMatch(/^==== .*\s+==== /m);
 });
 
 test("notices: the SBOM and NOTICE have the components that no manifest declares", () => {

@@ -3,7 +3,7 @@
  * would.
  * @module
  */
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
 import { longChange } from "../admin/call.ts";
 import { addGroupTarget, inGroups } from "../admin/groups.ts";
@@ -42,7 +42,6 @@ export function addBackupPrune(backup: Command, context: CliContext): void {
     )
     .requiredOption("--before <time>", "the oldest time that must remain restorable, or `now`")
     .option("--request-id <hex>", "retry a request whose response was lost")
-    .addOption(new Option("--yes", "ignored: the command does not ask for confirmation").hideHelp())
     .addHelpText("after", examples)
     .action(async (options: Options) => {
       const beforeMs = beforeMsOf(String(options.before), context.clock.nowMs());
