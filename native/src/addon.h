@@ -135,6 +135,8 @@ napi_value sockets_listen(napi_env env, napi_callback_info info);
 napi_value sockets_accept(napi_env env, napi_callback_info info);
 napi_value tls_context_new(napi_env env, napi_callback_info info);
 napi_value sockets_secure(napi_env env, napi_callback_info info);
+napi_value tls_ticket_keys(napi_env env, napi_callback_info info);
+napi_value sockets_certificate(napi_env env, napi_callback_info info);
 napi_value sockets_tls_bytes(napi_env env, napi_callback_info info);
 napi_value sockets_names(napi_env env, napi_callback_info info);
 napi_value sockets_received_ago(napi_env env, napi_callback_info info);

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 /* Must match src/platform/native/native.ts, which refuses an addon of another version. */
-#define ADDON_VERSION 25
+#define ADDON_VERSION 27
 
 static void state_free(napi_env env, void *data, void *hint) {
   (void)env;
@@ -53,6 +53,7 @@ NAPI_MODULE_INIT() {
       {"receivedAgoMs", sockets_received_ago},
       {"socketsOpen", sockets_open},       {"tlsContext", tls_context_new},
       {"socketsSecure", sockets_secure},   {"socketsTlsBytes", sockets_tls_bytes},
+      {"tlsTicketKeys", tls_ticket_keys},  {"socketsCertificate", sockets_certificate},
       {"socketsWatch", sockets_watch},     {"socketsClose", sockets_close},
       {"socketsShutdown", sockets_shutdown},
       {"socketsReceive", sockets_receive}, {"socketsSendMany", sockets_send_many},

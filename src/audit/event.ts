@@ -1,8 +1,8 @@
 /**
  * The events of the audit log. They must never quote user data, so every string is either a
  * constant or an id that this program generated. The only strings from outside are network
- * addresses, the names of existing users, and the subject of a valid certificate. See
- * docs/operations/audit.md.
+ * addresses, the names of existing users, and the subject and serial number of a valid certificate.
+ * See docs/operations/audit.md.
  * @module
  */
 import { parseError } from "../base/errors.ts";

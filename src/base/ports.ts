@@ -29,6 +29,7 @@ type SecretPurpose =
   | "read-token"
   | `console-${"link" | "session" | "path" | "handle"}`
   | "access-key"
+  | "ticket-key"
   | "password"
   | "hash-seed";
 

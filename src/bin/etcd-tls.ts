@@ -10,7 +10,7 @@ import { StrongroomError } from "../base/errors.ts";
 import type { EtcdAccess } from "../cli/settings/etcd-access.ts";
 import { parseCertificates, usedCertificates } from "../platform/net/expiry.ts";
 import { GrpcConnection, type GrpcTls } from "../platform/net/grpc.ts";
-import { clientContext } from "../platform/net/trust.ts";
+import { clientOptions } from "../platform/net/trust.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { atMember, statusOf } from "../storage/log/etcd/client/maintenance.ts";
 
@@ -27,7 +27,7 @@ function readTls({ name, ca, cert, key }: EtcdAccess, known: GrpcTls): GrpcTls {
     if (isDeepStrictEqual(tls, known)) return known;
     for (const pem of [tls.ca, tls.cert]) if (pem !== undefined) parseCertificates(pem);
     if (tls.key === "") throw new TypeError("the key file is empty");
-    clientContext(tls);
+    clientOptions(tls);
     return tls;
   } catch (error) {
     const detail = `${name}-ca, ${name}-cert or ${name}-key: ${(error as Error).message}`;

@@ -9,6 +9,7 @@ import { StrongroomError } from "../base/errors.ts";
 import type { Logger } from "../cli/serve/logger.ts";
 import { loggableFields } from "../cli/serve/logger.ts";
 import type { Listening } from "../cli/serve/serve.ts";
+import { certificatePaths, clientPortCertificates } from "../cli/settings/certificates.ts";
 import type { Settings } from "../cli/settings/resolve.ts";
 import { openConfigFile } from "../cli/settings/rewrite.ts";
 import { settingNames } from "../cli/settings/table.ts";
@@ -19,10 +20,9 @@ import type { ClusterView } from "../replica/api/peer-api.ts";
 import { openAclFile } from "../servers/net/acl-file.ts";
 import { type ListenOptions, serveRedis } from "../servers/net/listen.ts";
 import { serveSentinel } from "../servers/net/sentinel-listener.ts";
-import type { TlsFiles } from "../servers/net/tls-listener.ts";
 import { ClusterConnections } from "../servers/peers/cluster.ts";
 import type { PeerConnections } from "../servers/peers/network.ts";
-import type { ServerOptions, TlsPaths } from "../servers/redis/config/options.ts";
+import type { ServerOptions } from "../servers/redis/config/options.ts";
 import { commandMetrics } from "../servers/redis/server/command-metrics.ts";
 import type { RedisServer } from "../servers/redis/server/server.ts";
 import { commands } from "../state/commands/table.ts";
@@ -31,15 +31,6 @@ import { beginJoining, endJoining } from "./joining.ts";
 import { setParameters, shareSettings } from "./parameters.ts";
 import { storePassword } from "./password.ts";
 import { hasSqsPort, openSqs } from "./sqs.ts";
-
-/** The PEM files for the client port. */
-function pems(settings: Settings): TlsPaths {
-  return {
-    "tls-cert-file": settings["tls-cert"] ?? "",
-    "tls-key-file": settings["tls-key"] ?? "",
-    "tls-ca-cert-file": settings["tls-ca"] ?? "",
-  };
-}
 
 /** The settings that CONFIG shows, by their Redis names. */
 function redisSettings(settings: Settings): Omit<ServerOptions, "port" | "bind" | "unixsocket"> {
@@ -51,14 +42,14 @@ function redisSettings(settings: Settings): Omit<ServerOptions, "port" | "bind" 
     "protected-mode": settings["protected-mode"] ? "yes" : "no",
     "tcp-keepalive": settings["tcp-keepalive"],
     "enable-debug-command": settings["enable-debug-command"],
-    ...pems(settings),
+    "tls-auth-clients-user": settings["tls-auth-clients-user"],
     "tls-auth-clients": settings["tls-auth-clients"],
     dir: dataDir,
     // In Redis, 0 leaves the mode to the umask.
     unixsocketperm: settings.unixsocketperm === "0" ? "600" : settings.unixsocketperm.slice(-3),
     startNames: settingNames,
     renames,
-    ...(path === "" ? {} : { configFile: openConfigFile(path, settings) }),
+    ...(path === "" ? {} : { configFile: openConfigFile(path) }),
     ...(passwordDigest === undefined ? {} : { passwordDigest }),
     ...(aclfile === undefined ? {} : { aclFile: openAclFile(new NodeDisk(), aclfile, dataDir) }),
     ...(requirepass === undefined ? {} : { requirepass }),
@@ -86,7 +77,10 @@ function clientsMax(settings: Settings, logger: Logger): number {
   return clients;
 }
 
-type Common = Pick<ListenOptions, "bind" | "report" | "disconnected" | "audit" | "auditLogins">;
+type Common = Pick<
+  ListenOptions,
+  "bind" | "certificates" | "report" | "disconnected" | "audit" | "auditLogins"
+>;
 
 /** @returns null if there is no sentinel port. @throws SERVER_LISTEN_FAILED, SERVER_TLS_INVALID. */
 async function openSentinel(settings: Settings, dataServer: RedisServer, common: Common) {
@@ -94,12 +88,11 @@ async function openSentinel(settings: Settings, dataServer: RedisServer, common:
   if (port === 0) return null;
   return serveSentinel(dataServer, {
     ...common,
-    ...(settings["sentinel-tls"] ? { tlsPort: port, ...tlsFiles(settings) } : { port }),
+    ...(settings["sentinel-tls"] ? { tlsPort: port } : { port }),
     settings: {
       maxclients: Number(dataServer.settings.get("maxclients")),
       timeout: settings.timeout,
       "tcp-keepalive": settings["tcp-keepalive"],
-      "tls-auth-clients": settings["tls-auth-clients"],
       ...(requirepass === undefined ? {} : { requirepass }),
     },
   });
@@ -108,6 +101,7 @@ async function openSentinel(settings: Settings, dataServer: RedisServer, common:
 function commonOptions(settings: Settings, logger: Logger, audit: Audit): Common {
   return {
     bind: settings.bind,
+    certificates: clientPortCertificates(settings),
     report: (error) => logger.error(loggableFields(error), "a command failed because of a bug"),
     disconnected: (client, reason) => logger.warn({ client }, `closed a connection: ${reason}`),
     audit,
@@ -136,9 +130,9 @@ export async function listen(
     peers === null || node.cluster === null ? null : new ClusterConnections(peers, node.cluster);
   const clients = clientsMax(settings, logger);
   const common = commonOptions(settings, logger, audit);
+  common.certificates?.onChange(onCertificate);
   const listening = await serveRedis({
     ...common,
-    onCertificate,
     engine: node.engine,
     cluster,
     commands,
@@ -146,7 +140,7 @@ export async function listen(
     settings: { ...options, clientsMax: clients },
     ...(settings.port === 0 ? {} : { port: settings.port }),
     ...(settings.unixsocket === undefined ? {} : { unixSocket: settings.unixsocket }),
-    ...(settings["tls-port"] === 0 ? {} : { tlsPort: settings["tls-port"], ...tlsFiles(settings) }),
+    ...(settings["tls-port"] === 0 ? {} : { tlsPort: settings["tls-port"] }),
   });
   const sentinel = await openSentinel(settings, listening.redis, common).catch(async (error) => {
     await listening.close();
@@ -156,7 +150,7 @@ export async function listen(
     node,
     audit,
     report: common.report,
-    tls: tlsFiles(settings),
+    certificates: common.certificates,
     connectionsMax: Math.min(clients, settings.maxclients),
     isProtected: () => listening.redis.settings.get("protected-mode") === "yes",
   }).catch(async (error) => {
@@ -177,18 +171,7 @@ export async function listen(
       ...commandMetrics(listening.redis),
       sqs: { ...service.counters, connections: listener?.connections ?? 0 },
     }),
-    prepareTls: (next) => {
-      const redis = settings["tls-port"] === 0 ? null : listening.prepareTls(pems(next));
-      // Client certificate verification can be turned on or off only by a restart.
-      const { tlsCa } = tlsFiles(settings);
-      const sqs = listener?.prepareTls({ ...(tlsCa && { tlsCa }), ...tlsFiles(next) });
-      const ofSentinel = settings["sentinel-tls"] ? sentinel?.prepareTls(pems(next)) : null;
-      return () => {
-        redis?.();
-        ofSentinel?.();
-        sqs?.();
-      };
-    },
+    prepareTls: (next) => prepareTls(common, next, logger),
     close: async () => {
       // Leadership is handed over before connections are closed, so the followers' clients stay
       // connected.
@@ -217,9 +200,15 @@ function reportLeader(view: ClusterView, logger: Logger): void {
   update();
 }
 
-function tlsFiles(settings: Settings): TlsFiles {
-  const { "tls-cert": tlsCert, "tls-key": tlsKey, "tls-ca": tlsCa } = settings;
-  if (tlsCert === undefined || tlsKey === undefined) return {};
-  const demanded = tlsCa !== undefined && settings["tls-auth-clients"] === "yes";
-  return { tlsCert, tlsKey, ...(demanded ? { tlsCa } : {}) };
+function prepareTls({ certificates }: Common, next: Settings, logger: Logger): () => void {
+  const commit = certificates?.prepareReload(certificatePaths(next, "tls"));
+  return () => {
+    const settings = commit?.().map((kind) => `tls-${kind}`) ?? [];
+    if (settings.length > 0)
+      logger.warn(
+        { settings },
+        "the configuration names TLS files that CONFIG SET has replaced. The replacements stay " +
+          "in use, but only until a restart, so update the configuration",
+      );
+  };
 }

@@ -5,9 +5,9 @@
 import type { Audit } from "../audit/event.ts";
 import type { Settings } from "../cli/settings/resolve.ts";
 import type { StrongroomNode } from "../node/open.ts";
+import type { PortCertificates } from "../platform/net/port-certificates.ts";
 import { nodeHost } from "../servers/net/host.ts";
 import { SqsListener } from "../servers/net/sqs-listener.ts";
-import type { TlsFiles } from "../servers/net/tls-listener.ts";
 import { SqsService } from "../servers/sqs/service/service.ts";
 
 interface SqsParts {
@@ -15,7 +15,7 @@ interface SqsParts {
   readonly audit: Audit;
   readonly report: (error: unknown) => void;
   readonly connectionsMax: number;
-  readonly tls: TlsFiles;
+  readonly certificates: PortCertificates | undefined;
   readonly isProtected: () => boolean;
 }
 
@@ -25,7 +25,7 @@ export const hasSqsPort = (settings: Settings): boolean =>
 /** @throws SERVER_LISTEN_FAILED, SERVER_TLS_INVALID. */
 export async function openSqs(
   settings: Settings,
-  { node, audit, report, tls, ...limits }: SqsParts,
+  { node, audit, report, ...sockets }: SqsParts,
 ): Promise<{ service: SqsService; listener: SqsListener | null }> {
   const { engine, cluster } = node;
   const host = nodeHost(report);
@@ -33,8 +33,7 @@ export async function openSqs(
   if (!hasSqsPort(settings)) return { service, listener: null };
   const { "sqs-port": port, "sqs-tls-port": tlsPort } = settings;
   const listener = await SqsListener.open(service, {
-    ...limits,
-    ...tls,
+    ...sockets,
     ...(port === 0 ? {} : { port }),
     ...(tlsPort === 0 ? {} : { tlsPort }),
     bind: settings.bind,

@@ -295,6 +295,15 @@ process.stdout.on("error", (error: NodeJS.ErrnoException) => {
   exitNow(exitStatus.refused);
 });
 process.stderr.on("error", () => {});
+// Our connections ignore it, but the cloud SDKs open some of their own to get credentials.
+if (process.env.NODE_TLS_REJECT_UNAUTHORIZED === "0") {
+  delete process.env.NODE_TLS_REJECT_UNAUTHORIZED;
+  const advice =
+    "NODE_TLS_REJECT_UNAUTHORIZED is ignored, so certificates are still verified. To trust a " +
+    "private authority, set NODE_EXTRA_CA_CERTS";
+  if (serves) openLogger("warn").warn(advice);
+  else context.err(advice);
+}
 process.on("uncaughtException", crash);
 process.on("unhandledRejection", crash);
 if (serves) stop.catchSignals();

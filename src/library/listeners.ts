@@ -5,6 +5,7 @@
 import { resolve } from "node:path";
 import { StrongroomError } from "../base/errors.ts";
 import { TurnQueue } from "../base/turn-queue.ts";
+import { PortCertificates } from "../platform/net/port-certificates.ts";
 import { keepAliveTime } from "../platform/process/scheduler.ts";
 import { listenOn, type Sockets } from "../servers/net/listen.ts";
 import { finishClients } from "../servers/redis/server/clean-stop.ts";
@@ -79,8 +80,7 @@ function problemOf(options: ListenOptions): string | null {
 function socketsOf({ path, port = 0, host = "127.0.0.1", tls }: ListenOptions): Sockets {
   if (path !== undefined) return { unixSocket: resolve(path) };
   if (tls === undefined) return { bind: [host], port };
-  const authority = tls.ca === undefined ? {} : { tlsCa: tls.ca };
-  return { bind: [host], tlsPort: port, tlsCert: tls.cert, tlsKey: tls.key, ...authority };
+  return { bind: [host], tlsPort: port, certificates: new PortCertificates(tls) };
 }
 
 export class Listeners {

@@ -83,7 +83,7 @@ export class EmbeddedServer {
         clientsMax: Math.max(1, shareDescriptors(descriptorsMax()).clients),
         // DEBUG SLEEP would block the whole application.
         "enable-debug-command": "no",
-        renewTls: refuseRenewal,
+        certificates: { paths: {}, checksClients: false, replace: refuseRenewal },
       },
     });
     return { redis, connection: new LocalConnection(redis) };

@@ -15,6 +15,7 @@ test.for([["--etcd-ca"], ["--etcd-cert", "--etcd-key"]])(
   "without etcd: a file that is no certificate is refused at once: %s",
   async (names) => {
     const files = names.flatMap((name) => [name, import.meta.filename]);
+    if (names.length > 1) files.push("--etcd-ca", "src/servers/admin/testdata/ca.pem");
     const flags = ["--etcd", "https://127.0.0.1:1", ...files];
     const { output } = await (await new Server({ flags }).spawn()).ended;
     expect(output).toMatch(/\[CONFIG_INVALID\].*etcd-ca, etcd-cert or etcd-key/);

@@ -113,9 +113,9 @@ unixsocket ${socket}\nunixsocketperm 660\nmaxmemory 1gb\n`;
   expect(comments(text).slice(0, -1)).toEqual(comments(stock));
   expect([lstatSync(path).isSymbolicLink(), statSync(real).mode & 0o777]).toEqual([true, 0o600]);
 
-  // A certificate without its key would stop the next start.
-  await send("CONFIG", "SET", "tls-cert-file", "/cert.pem");
-  expect(await send("CONFIG", "REWRITE")).toContain("must be used together");
+  // A certificate without a TLS port would stop the next start.
+  expect(await send("CONFIG", "SET", "tls-cert-file", "/cert.pem")).toContain("no port uses TLS");
+  expect(await send("CONFIG", "REWRITE")).toBe("OK");
   expect(readFileSync(real, "latin1")).toBe(text);
 
   await server.stop();

@@ -28,7 +28,7 @@ const ofRedisOnly = new RegExp(
   "^(atomicvar_api|gcc_version|module|listener0|io_thread|(instantaneous_)?eventloop|allocator|" +
     "mem_(replica|clients_normal_|cluster|overhead)|used_memory_peak_time|rdb_saves_consecutive|" +
     "active_clients|total_client_processing|avg_pipeline|evicted_scripts|" +
-    "expired_\\w+_active|acl_access_denied_tls_cert)",
+    "expired_\\w+_active)",
 );
 
 test("info: has the fields of Redis", async () => {

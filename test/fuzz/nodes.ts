@@ -12,6 +12,7 @@ import { noAudit } from "../../src/audit/event.ts";
 import { openNode, type StrongroomNode } from "../../src/node/open.ts";
 import { smallOptions } from "../../src/node/testing/harness.ts";
 import { nodePrimitives } from "../../src/platform/crypto/node.ts";
+import { PortCertificates } from "../../src/platform/net/port-certificates.ts";
 import { systemClock } from "../../src/platform/process/clock.ts";
 import { systemScheduler } from "../../src/platform/process/scheduler.ts";
 import { MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
@@ -136,7 +137,7 @@ export class Nodes {
     const cluster = new ClusterConnections(peers, node.cluster as ClusterMembership);
     const report = (error: unknown): void =>
       found({ kind: "logged error", detail: inspect(error) });
-    const ports = { port: 0, tlsPort: 0, ...tlsFiles[number] };
+    const ports = { port: 0, tlsPort: 0, certificates: new PortCertificates(tlsFiles[number]) };
     const listening = await serveRedis({
       engine: node.engine,
       cluster,

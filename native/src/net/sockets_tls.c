@@ -3,6 +3,7 @@
  * requests, and anyone can start one. Each tick therefore has a budget for handshakes. The others
  * stay readable, and are reported again in the next tick.
  */
+#include "net/libssl.h"
 #include "net/sockets.h"
 
 #include <errno.h>
@@ -87,4 +88,26 @@ napi_value sockets_tls_bytes(napi_env env, napi_callback_info info) {
   if (slot == NULL) return NULL;
   slot->reported_bytes = slot->tls == NULL ? 0 : tls_buffer_bytes(slot->tls);
   return int_value(env, (int64_t)slot->reported_bytes);
+}
+
+/* socketsCertificate(slot): the client's verified certificate in DER format, or null. */
+napi_value sockets_certificate(napi_env env, napi_callback_info info) {
+  struct call call;
+  uint32_t place;
+  if (!call_begin(&call, env, info, 1)) return NULL;
+  struct sockets *sockets = call_sockets(&call);
+  struct slot *slot = sockets == NULL ? NULL : call_slot(&call, 0, sockets, &place);
+  if (slot == NULL) return NULL;
+  bool is_established = slot->tls != NULL && slot->tls->is_established;
+  const X509 *certificate = is_established ? SSL_get0_peer_certificate(slot->tls->ssl) : NULL;
+  napi_value result = NULL;
+  if (certificate == NULL) return napi_get_null(env, &result) == napi_ok ? result : NULL;
+  uint8_t *encoded = NULL;
+  int length = i2d_X509(certificate, &encoded);
+  if (length <= 0 ||
+      napi_create_buffer_copy(env, (size_t)length, encoded, NULL, &result) != napi_ok)
+    throw_range(env, "there is no memory for the certificate");
+  OPENSSL_free(encoded);
+  ERR_clear_error();
+  return result;
 }

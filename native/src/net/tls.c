@@ -87,8 +87,8 @@ static void fail(struct tls *tls) {
 
 /* OpenSSL has checked this already, unless the cipher suite is one without certificates. */
 static bool is_client_trusted(const SSL *ssl) {
-  if (SSL_get_verify_mode(ssl) == SSL_VERIFY_NONE) return true;
-  return SSL_get0_peer_certificate(ssl) != NULL && SSL_get_verify_result(ssl) == X509_V_OK;
+  if (SSL_get0_peer_certificate(ssl) != NULL) return SSL_get_verify_result(ssl) == X509_V_OK;
+  return (SSL_get_verify_mode(ssl) & SSL_VERIFY_FAIL_IF_NO_PEER_CERT) == 0;
 }
 
 static void continue_handshake(struct tls *tls) {

@@ -12,6 +12,9 @@
 /* The elements of the first argument of tlsContext. The last three are zero-terminated. */
 enum part { CHAIN, PRIVATE_KEY, AUTHORITIES, CIPHERS, SUITES, GROUPS, PART_COUNT };
 
+/* The value of `checks_clients` that also admits clients without a certificate. */
+#define CHECKS_IF_SENT 1
+
 struct settings {
   struct bytes parts[PART_COUNT];
   uint32_t version_min, version_max, checks_clients;
@@ -92,10 +95,11 @@ static bool configure(SSL_CTX *context, const struct settings *settings) {
   SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_AUTO_RETRY);
   /* Sessions are resumed only with tickets, which take no memory on the server. */
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_SERVER | SSL_SESS_CACHE_NO_INTERNAL);
-  /* See `sessionOptions` in server-files.ts. */
+  /* See `portOptions` in tls-policy.ts. */
   if (settings->checks_clients) SSL_CTX_set_options(context, SSL_OP_NO_TICKET);
-  int required = SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
-  SSL_CTX_set_verify(context, settings->checks_clients ? required : SSL_VERIFY_NONE, NULL);
+  int mode = SSL_VERIFY_PEER;
+  if (settings->checks_clients != CHECKS_IF_SENT) mode |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
+  SSL_CTX_set_verify(context, settings->checks_clients ? mode : SSL_VERIFY_NONE, NULL);
   /* The cipher list comes first, because it can set the security level for the certificates. */
   return use_algorithms(context, settings) &&
          SSL_CTX_set_session_id_context(context, name, sizeof name) == 1 &&
@@ -136,4 +140,17 @@ napi_value tls_context_new(napi_env env, napi_callback_info info) {
   if (ok) return key_add(env, call.state, &context->key);
   destroy(&context->key);
   return int_value(env, -1);
+}
+
+/* tlsTicketKeys(context, keys): replaces the keys of the session tickets. */
+napi_value tls_ticket_keys(napi_env env, napi_callback_info info) {
+  struct call call;
+  struct bytes keys;
+  if (!call_begin(&call, env, info, 2) || !call_bytes(&call, 1, &keys)) return NULL;
+  struct key *context = call_key(&call, 0, KEY_TLS);
+  if (context == NULL) return NULL;
+  if (SSL_CTX_set_tlsext_ticket_keys(tls_context_of(context), keys.data, (long)keys.length) != 1)
+    throw_range(env, "the ticket keys have the wrong length");
+  ERR_clear_error();
+  return NULL;
 }

@@ -74,7 +74,7 @@ etcd:
   # The https URLs of an existing etcd. It is the directory, and holds the log of each group that is
   # not in `homes`. Default: the chart runs an etcd for each group, and the first is the directory.
   endpoints: []
-  # Existing etcds for the logs of single groups, by group number. `tlsSecret` is optional.
+  # Existing etcds for the logs of single groups, by group number. https:// needs `tlsSecret`.
   # Example: { "1": { endpoints: [https://etcd-b:2379], tlsSecret: etcd-b } }
   homes: {}
   # Only during a recovery: the pod of the last member with data, which then runs alone.

@@ -4,13 +4,14 @@
  * @module
  */
 import { parseBind } from "../../base/address.ts";
+import { PortCertificates } from "../../platform/net/port-certificates.ts";
 import { HeldPort, isOwnAddress } from "../../platform/net/port-probe.ts";
-import { tlsOptions } from "../../servers/net/tls-listener.ts";
+import { certificatePaths, clientPortCertificates } from "../settings/certificates.ts";
 import type { Host } from "./host.ts";
 
 const clientPorts = ["port", "tls-port", "sentinel-port"] as const;
 
-/** @throws SERVER_LISTEN_FAILED, SERVER_TLS_INVALID. */
+/** @throws ADMIN_TLS_INVALID, SERVER_LISTEN_FAILED, SERVER_TLS_INVALID. */
 export async function requireListeners({ settings }: Host): Promise<void> {
   const places: [host: string, port: number][] = [
     [settings["health-bind"], settings["health-port"]],
@@ -21,10 +22,7 @@ export async function requireListeners({ settings }: Host): Promise<void> {
       for (const name of clientPorts) places.push([host, settings[name]]);
   for (const [host, port] of places)
     if (port > 0) (await HeldPort.open(parseBind(host).host, port, "")).release();
-  for (const prefix of ["tls", "admin-tls"] as const) {
-    const tlsCert = settings[`${prefix}-cert`];
-    const tlsKey = settings[`${prefix}-key`];
-    const isUsed = prefix === "admin-tls" || settings["tls-port"] > 0;
-    if (isUsed && tlsCert && tlsKey) tlsOptions({ tlsCert, tlsKey }).key.fill(0);
-  }
+  clientPortCertificates(settings)?.prepareReload();
+  const ofAdmin = certificatePaths(settings, "admin-tls");
+  if (ofAdmin) new PortCertificates(ofAdmin, { code: "ADMIN_TLS_INVALID" }).prepareReload();
 }

@@ -72,7 +72,7 @@ function checkSupported(settings: Settings, address: string): void {
     invalid("announce must be one address of this machine, in its usual form, or a lowercase name");
   const { kek: keks, "lock-without-kek": lockWithoutKekMs } = settings;
   checkLockable({ encryption: "on", keks, lockWithoutKekMs });
-  checkSettings({ ...settings, etcd: [`https://${address}`] });
+  checkSettings({ ...settings, etcd: [`https://${address}`], "etcd-ca": "of the cluster" });
 }
 
 /** Changes nothing. @throws CONFIG_*, MEMBER_FILE_INVALID. */

@@ -6,9 +6,8 @@
 
 import type { AuditLog } from "../../audit/log.ts";
 import { shareDescriptors } from "../../base/descriptors.ts";
-import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError } from "../../base/errors.ts";
 import { stateFolderOf, stateFolders, whereStateUsable } from "../../node/state-directory.ts";
-import { parseCertificates, usedCertificates } from "../../platform/net/expiry.ts";
 import type { QueueOperations } from "../../replica/api/queue-api.ts";
 import type { CommandMetrics } from "../../replica/metrics.ts";
 import type { AdminBackend } from "../../servers/admin/backend.ts";
@@ -16,7 +15,7 @@ import { Overview } from "../../servers/admin/doctor/overview.ts";
 import type { RiskSource } from "../../servers/admin/doctor/risks.ts";
 import { healthPages } from "../../servers/admin/health.ts";
 import { serveHealth } from "../../servers/admin/health-port.ts";
-import { type HttpServer, type HttpTls, listenerLimits } from "../../servers/admin/http-server.ts";
+import { type HttpServer, listenerLimits } from "../../servers/admin/http-server.ts";
 import { metricsPage } from "../../servers/admin/metrics/page.ts";
 import { parsePublicUrl } from "../../servers/admin/public-url.ts";
 import {
@@ -30,12 +29,14 @@ import {
   type AdminOptions,
   type AdminServer,
   type AdminServices,
+  adminCertificates,
   serveAdmin,
 } from "../../servers/admin/serve.ts";
 import { drawToken, keepToken } from "../../servers/admin/token.ts";
 import type { RedisServer } from "../../servers/redis/server/server.ts";
 import type { CliContext } from "../context.ts";
 import { bucketOptionsOf } from "../settings/bucket.ts";
+import { certificatePaths } from "../settings/certificates.ts";
 import type { Settings } from "../settings/resolve.ts";
 import type { Logger } from "./logger.ts";
 import type { StartProgress } from "./progress.ts";
@@ -44,35 +45,6 @@ import { RunFileWriter } from "./run-file-writer.ts";
 const adminPortDefault = 6381;
 /** A new connection evicts the oldest one, so idle connections cannot block a probe. */
 const healthConnectionsMax = 12;
-
-function readPem(context: CliContext, path: string): Buffer {
-  try {
-    return context.disk.readFile(path);
-  } catch (cause) {
-    const code = (cause as NodeJS.ErrnoException).code ?? "unknown";
-    throw new StrongroomError("ADMIN_TLS_INVALID", `${path}: ${code}`, { cause });
-  }
-}
-
-function checked(authorities: Buffer): Buffer {
-  try {
-    parseCertificates(authorities);
-    return authorities;
-  } catch (cause) {
-    throw new StrongroomError("ADMIN_TLS_INVALID", "admin-tls-ca is not a certificate", { cause });
-  }
-}
-
-function tlsOf(context: CliContext, settings: Settings): HttpTls | undefined {
-  const { "admin-tls-cert": cert, "admin-tls-key": key, "admin-tls-ca": ca } = settings;
-  if (cert === undefined || key === undefined) return undefined;
-  const read = (path: string): Buffer => readPem(context, path);
-  return {
-    cert: read(cert),
-    key: read(key),
-    ...(ca === undefined ? {} : { ca: checked(read(ca)) }),
-  };
-}
 
 /** Uses another free port if no port is configured and the default port is taken. */
 async function openPort(
@@ -193,7 +165,8 @@ export async function openAdminPort(
   logger: Logger,
 ): Promise<AdminPort> {
   const { disk } = context;
-  const tls = tlsOf(context, settings);
+  const paths = certificatePaths(settings, "admin-tls");
+  const tls = paths && adminCertificates(paths);
   const { "state-dir": stateDir, "admin-url": publicUrl } = settings;
   const folder = stateFolderOf(stateDir, dataDir);
   const options = {
@@ -210,14 +183,11 @@ export async function openAdminPort(
   };
   const server = await openPort(options, settings["admin-port"], logger);
   const runFile = new RunFileWriter(disk, settings, logger, server.url);
-  const announce = (used: HttpTls | undefined): void => {
-    runFile.noteAdminPort(used && parseCertificates(used.cert)[0].toString());
-    if (used !== undefined) usedCertificates.noteListener("admin port", used);
-  };
   let health: HttpServer | null = null;
   try {
     health = await openHealthPort(settings, server);
-    announce(tls);
+    runFile.noteAdminPort(tls?.certificate);
+    tls?.onChange((pem) => runFile.noteAdminPort(pem));
   } catch (error) {
     await health?.close();
     await server.close();
@@ -230,16 +200,10 @@ export async function openAdminPort(
     noteListening: () => runFile.noteListening(),
     noteCertificate: (pem) => runFile.noteCertificate(pem),
     prepareTls: (next) => {
-      const read = tlsOf(context, next);
-      if (tls === undefined || read === undefined) return () => {};
+      const given = certificatePaths(next, "admin-tls");
+      if (tls === undefined || given === undefined) return () => {};
       // Client certificate verification can be turned on or off only by a restart.
-      const { cert, key } = read;
-      const used = { cert, key, ...(tls.ca === undefined ? {} : { ca: read.ca ?? tls.ca }) };
-      const renew = server.prepareTls(used);
-      return () => {
-        announce(used);
-        renew();
-      };
+      return tls.prepareReload({ ...given, ca: tls.paths.ca && (given.ca ?? tls.paths.ca) });
     },
     close: async () => {
       removeRunFile(disk, folder);

@@ -130,7 +130,7 @@ Examples:
   $ strongroom serve redis.conf --kek file:$HOME/strongroom.kek --rename-command FLUSHALL ""
 
   As one of the first three nodes of a cluster with an external etcd:
-  $ strongroom serve --config node.conf --etcd https://etcd.example:2379 --founders 3`;
+  $ strongroom serve --etcd https://etcd.example:2379 --etcd-ca ca.pem --founders 3`;
 
 export function addServe(program: Command, start: Start): void {
   const command = program

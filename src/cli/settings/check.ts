@@ -35,6 +35,7 @@ export function checkSettings(settings: Settings): void {
   checkAdmin(settings);
   checkSqs(settings);
   checkSentinel(settings);
+  checkTlsEffect(settings);
   if (settings.etcd.length > 0) checkCluster(settings);
   else if (settings["directory-etcd"].length > 0)
     throw invalid("directory-etcd needs etcd, which holds the log of this node's group");
@@ -64,10 +65,25 @@ function checkFile(settings: Settings): void {
       "user lines and aclfile are mutually exclusive. Move the lines into the ACL file",
     );
   const demand = origins.get("tls-auth-clients");
-  const isChecked = settings["tls-port"] === 0 || settings["tls-ca"] !== undefined;
+  const isChecked = settings["tls-cert"] === undefined || settings["tls-ca"] !== undefined;
   if (demand !== undefined && settings["tls-auth-clients"] === "yes" && !isChecked)
     throw invalid(
       `${demand}: tls-auth-clients: no certificate is checked without tls-ca-cert-file`,
+    );
+}
+
+function checkTlsEffect(settings: Settings): void {
+  const { "tls-port": port, "tls-ca": ca } = settings;
+  const isUsed = port > 0 || settings["sqs-tls-port"] > 0 || settings["sentinel-tls"];
+  if (!isUsed && (settings["tls-cert"] ?? ca) !== undefined)
+    throw invalid(
+      "tls-cert, tls-key and tls-ca have no effect, because no port uses TLS. Set tls-port, " +
+        "sqs-tls-port or sentinel-tls, or remove them",
+    );
+  const isChecked = port > 0 && ca !== undefined && settings["tls-auth-clients"] !== "no";
+  if (settings["tls-auth-clients-user"] !== "off" && !isChecked)
+    throw invalid(
+      "tls-auth-clients-user needs tls-port, tls-ca, and tls-auth-clients yes or optional",
     );
 }
 

@@ -132,7 +132,7 @@ export const clusterSettings = {
     kind: "text",
     placeholder: "path",
     default: undefined,
-    help: "CA certificates that verify etcd, PEM; default: the system's",
+    help: "CA certificates that verify etcd, PEM; required with https://",
   },
   "etcd-cert": {
     kind: "text",

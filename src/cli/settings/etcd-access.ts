@@ -48,4 +48,9 @@ export function checkEtcdAccess({ name, endpoints, ca, cert, key, user, password
     invalid(`${name}-ca, ${name}-cert and ${name}-user have no effect without the etcd's URL`);
   if (hasFiles && !endpoints.some((url) => url.startsWith("https:")))
     invalid(`${name}-ca and ${name}-cert have no effect with http://: write ${name} as https://…`);
+  if (ca === undefined && endpoints.some((url) => url.startsWith("https:")))
+    invalid(
+      `${name}-ca is needed with https://, because the default authorities are not trusted for ` +
+        "etcd. Set it to the PEM file of the authority that has issued etcd's certificates",
+    );
 }

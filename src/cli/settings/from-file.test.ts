@@ -23,7 +23,8 @@ const sha256 = (text: string) => createHash("sha256").update(text, "latin1").dig
 
 test("file: quotes, units, case, old names and repeated lines are those of Redis", () => {
   const text = `MaxMemory 1GB\r\n\tmaxmemory-policy ALLKEYS-LRU\nport 1\nport 2
-requirepass "a \\"b\\"\\xc3\\xa9"\ntls-ca-cert-file 'it\\'s'`;
+requirepass "a \\"b\\"\\xc3\\xa9"\ntls-ca-cert-file 'it\\'s'
+tls-port 1\ntls-cert-file c\ntls-key-file k`;
   expect(read(text)).toMatchObject({
     maxmemory: 2 ** 30,
     "maxmemory-policy": "allkeys-lru",
@@ -83,8 +84,8 @@ test.each([
   ["replicaof secret 6379", "strongroom import"],
   ["slaveof secret 6379", "strongroom import"],
   ["loadmodule /secret.so", "modules cannot be loaded"],
-  ["tls-protocols TLSv1.3", "proxy"],
-  ["tls-ciphers secret", "proxy"],
+  ["tls-protocols TLSv1.3", "--tls-min-v1.3"],
+  ["tls-ciphers secret", "--tls-cipher-list"],
   ["tls-key-file-pass secret", "encrypted key files"],
   ["tls-ca-cert-dir /secret", "tls-ca-cert-file"],
   ["tls-replication yes", "Remove the setting"],
@@ -165,7 +166,9 @@ test("rewrite: an included file does not override the new values", () => {
 });
 
 test("rewrite: a file in JSON stays JSON", () => {
-  const before = bytesOf('{"node-id":"é","timeout":1,"tls-ca":"a"}');
+  const before = bytesOf(
+    '{"node-id":"é","timeout":1,"tls-ca":"a","tls-port":1,"tls-cert":"c","tls-key":"k"}',
+  );
   const after = rewritten(
     before,
     "f",

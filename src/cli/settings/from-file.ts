@@ -225,8 +225,6 @@ function onlyWord({ words, origin }: FileEntry): string {
 
 /** The text for a setting of `serve`. The input may use any spelling that CONFIG SET accepts. */
 export function settingText(name: string, row: Setting, word: string): string {
-  // Such clients may connect without a certificate.
-  if (name === "tls-auth-clients" && word.toLowerCase() === "optional") return "no";
   if (row.kind === "choice")
     return row.choices.find((choice) => choice.toLowerCase() === word.toLowerCase()) ?? word;
   const meaning = row.kind === "count" || row.kind === "size" ? meaningOf(name, [word]) : null;

@@ -43,7 +43,7 @@ test("redis flags: values may be empty, in any case, or in the same argument as 
     maxmemory: 2 ** 20,
     "maxmemory-policy": "allkeys-lru",
     appendfsync: "always",
-    "tls-auth-clients": "no",
+    "tls-auth-clients": "optional",
     requirepass: "--save é",
   });
   expect(["keys", "flushdb"].map((name) => file.renames.nameOf(name))).toEqual(["", ""]);

@@ -4,7 +4,6 @@ import { statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { checkSystemCalls, replacementCalls } from "../../platform/testing/system-calls.ts";
-import { resolveSettings } from "./resolve.ts";
 import { openConfigFile } from "./rewrite.ts";
 
 test("configuration file: it is replaced atomically by a private file", () =>
@@ -12,10 +11,8 @@ test("configuration file: it is replaced atomically by a private file", () =>
     async (root) => {
       const path = join(root, "redis.conf");
       writeFileSync(path, "timeout 1\n");
-      const file = { name: path, text: "" };
-      const { settings } = resolveSettings({ flags: { encryption: "off" }, environment: {}, file });
       return async () => {
-        await openConfigFile(path, settings).write(new Map([["timeout", "2"]]), "");
+        await openConfigFile(path).write(new Map([["timeout", "2"]]), "");
         expect(statSync(path).mode & 0o777).toBe(0o600);
       };
     },

@@ -12,11 +12,10 @@ import { replaceFileAsync } from "../../platform/disk/replace.ts";
 import { wordsOf } from "../../servers/redis/config/lines.ts";
 import { type ConfigFile, digestName } from "../../servers/redis/config/options.ts";
 import { canonical } from "../../servers/redis/config/parameters.ts";
-import { checkSettings } from "./check.ts";
 import { bytesOf, isJson, jsonObjectIn, quoted, textOf, wordsIn } from "./file.ts";
 import { renamed } from "./from-file.ts";
 import { includeFiles, readFileOf } from "./read.ts";
-import { type FromFile, resolveSettings, type Settings } from "./resolve.ts";
+import { type FromFile, resolveSettings } from "./resolve.ts";
 
 type Changes = ReadonlyMap<string, string>;
 
@@ -95,16 +94,8 @@ function usersFor({ users, includesUsers }: FromFile, present: string): string |
   return /^user default\s/m.test(users) ? present : present.replace(/^user default .*\n/m, "");
 }
 
-/** @throws CONFIG_INVALID if the node would reject the changed certificates at startup. */
-function checkPems(changes: Changes, running: Settings): void {
-  const pems = [...renamed]
-    .filter(([ofRedis]) => changes.has(ofRedis))
-    .map(([ofRedis, own]) => [own, changes.get(ofRedis) || undefined]);
-  checkSettings({ ...running, ...Object.fromEntries(pems) });
-}
-
-/** @param path - Absolute path of the file from which `settings` were read. */
-export function openConfigFile(path: string, settings: Settings): ConfigFile {
+/** @param path - Absolute path of the file from which the settings were read. */
+export function openConfigFile(path: string): ConfigFile {
   const write = async (given: Changes, present: string): Promise<string | null> => {
     const changes = new Map(given);
     // In the file, a relative path would be resolved against `dir`.
@@ -115,7 +106,6 @@ export function openConfigFile(path: string, settings: Settings): ConfigFile {
     if (users !== null) changes.set("user", users);
     const text = rewritten(before, path, changes);
     const after = readBack(path, text);
-    checkPems(changes, settings);
     try {
       await replaceFileAsync(await realpath(path), Buffer.from(text, "latin1"), 0o600);
     } catch (cause) {

@@ -142,6 +142,13 @@ test("settings: contradictions are refused", () => {
   expect(check({})).toBe("no error");
   expect(check({ port: "0" })).toMatch(/no client could connect/);
   expect(check({ "tls-port": "7000" })).toMatch(/needs tls-cert/);
+  const files = { "tls-cert": "a", "tls-key": "b" };
+  for (const unused of [files, { "tls-ca": "c" }])
+    expect(check(unused)).toMatch(/no port uses TLS/);
+  const users = { ...files, "tls-port": "7000", "tls-auth-clients-user": "CN" };
+  for (const unchecked of [users, { ...users, "tls-ca": "c", "tls-auth-clients": "no" }])
+    expect(check(unchecked)).toMatch(/tls-auth-clients-user needs/);
+  expect(check({ etcd: "https://a:2379" })).toMatch(/etcd-ca is needed/);
   expect(check({ "tls-cert": "a" })).toMatch(/must be used together/);
   expect(check({ "tls-port": "6380", "tls-cert": "a", "tls-key": "b" })).toMatch(/must differ/);
   expect(check({ requirepass: "" })).toMatch(/empty/);

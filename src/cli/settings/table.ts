@@ -231,9 +231,15 @@ export const settingTable = {
   },
   "tls-auth-clients": {
     kind: "choice",
-    choices: ["yes", "no"],
+    choices: ["yes", "no", "optional"],
     default: "yes",
     help: "whether clients need a certificate, if --tls-ca is set",
+  },
+  "tls-auth-clients-user": {
+    kind: "choice",
+    choices: ["off", "CN", "URI"],
+    default: "off",
+    help: "log clients in as the ACL user that this field of their certificate names",
   },
   "protected-mode": {
     kind: "switch",

@@ -78,10 +78,22 @@ test.each(Object.keys(services))("%s: works through a proxy with a private CA", 
   expect(refused).not.toContain("hunter2");
 });
 
+test.each(Object.keys(services))("%s: no variable turns verification off", async (name) => {
+  vi.stubEnv("NODE_TLS_REJECT_UNAUTHORIZED", "0");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  using _ = vi.spyOn(process, "emitWarning").mockReturnValue();
+  const [spec, environment] = await services[name]();
+  const behind = { ...environment, HTTPS_PROXY: (await startProxy()).address };
+  expect(await problemOf(spec.replace("kms.test", "other.test"), behind)).toContain(
+    "KEK_UNTRUSTED",
+  );
+});
+
 // Google's tools have no variable for authorities. A process test covers the system's store.
 test("gcp: requests go through the proxy, and the certificate is still verified", async () => {
   writeFileSync(join(folder, "account.json"), serviceAccount());
   vi.stubEnv("GOOGLE_APPLICATION_CREDENTIALS", join(folder, "account.json"));
+  vi.stubEnv("NODE_TLS_REJECT_UNAUTHORIZED", "0");
   onTestFinished(() => void vi.unstubAllEnvs());
   const server = await serve(new GcpKmsServer(tls));
   const proxy = await startProxy();

@@ -217,6 +217,8 @@ export interface NativeSocketCalls {
   socketsSecure(slot: number, context: number): number;
   /** Returns the size of the connection's TLS buffers. */
   socketsTlsBytes(slot: number): number;
+  /** Returns the client's verified certificate in DER format, if there is one. */
+  socketsCertificate(slot: number): Buffer | null;
   /**
    * Returns the remote and local "ADDRESS:PORT", separated by a space, or "" if they are not
    * available.
@@ -307,6 +309,7 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
   /**
    * @param parts - The chain, private key and authorities as PEM; then the ciphers of TLS 1.2,
    *   those of TLS 1.3, and the groups, as zero-terminated lists. An empty list keeps the default.
+   * @param checksClients - 1 verifies a client's certificate, and 2 also requires one.
    * @returns a key, or -1 if Node's OpenSSL is unusable or does not accept the arguments.
    */
   tlsContext(
@@ -315,6 +318,8 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
     versionMax: number,
     checksClients: number,
   ): number;
+  /** Replaces the keys of a context's session tickets. */
+  tlsTicketKeys(context: number, keys: Uint8Array): void;
   /** Zeroes and frees a key of any kind. */
   dispose(key: number): void;
   /** Non-blocking send(2) of `data[at, +length)`. Returns the bytes sent, or a negated errno. */
@@ -357,7 +362,7 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
   pageOffset(bytes: Uint8Array): number;
 }
 
-const version = 25;
+const version = 27;
 
 /** "-musl" if this process uses the C library of Alpine Linux, which needs its own build. */
 function librarySuffix(): string {

@@ -16,7 +16,7 @@ import type { Environment } from "../process/variables.ts";
 import { defaultAuthorities } from "./authorities.ts";
 import { usedCertificates } from "./expiry.ts";
 import { ProxyError, proxyFor } from "./proxy.ts";
-import { type ClientTls, clientContext } from "./trust.ts";
+import { type ClientTls, clientOptions } from "./trust.ts";
 
 /** A request that times out earlier cannot cancel its tunnel, so the tunnel has its own timeout. */
 const tunnelMsMax = 15_000;
@@ -56,7 +56,7 @@ function requestTunnel(proxy: URL, target: string, ca: ClientTls["ca"]): ClientR
   // Without a server name, Node would expect the name in the Host header.
   const servername = /^[\d.]+$|:/.test(proxy.hostname) ? "" : proxy.hostname;
   const authorities = [...defaultAuthorities(), ...(ca === undefined ? [] : [ca])];
-  return requestHttps(proxy.origin, { ...options, servername, ca: authorities });
+  return requestHttps(proxy.origin, { ...options, servername, ...clientOptions({}, authorities) });
 }
 
 /**
@@ -89,7 +89,7 @@ class TunnelAgent extends HttpsAgent {
     try {
       const ca = this.#given.readCa?.() ?? this.#given.ca;
       // Created on first use, so that a client without TLS does not load any certificates.
-      const secure = { ...options, secureContext: clientContext(this.#given, ca) };
+      const secure = { ...options, ...clientOptions(this.#given, ca) };
       const host = options.host ?? "localhost";
       const target = `${isIPv6(host) ? `[${host}]` : host}:${options.port}`;
       const proxy = proxyFor(new URL(`https://${target}`), this.#given.environment);

@@ -5,7 +5,7 @@
  */
 import { connect as connectTcp, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { clientContext, pinnedTo } from "./trust.ts";
+import { clientOptions, pinnedTo } from "./trust.ts";
 
 /** PEM files. By default, the system's authorities are trusted, with no client certificate. */
 export interface OutgoingTls {
@@ -78,7 +78,7 @@ function socketTo({ host, port, tls, pinned, path }: ServerAddress): Socket {
   if (tls === null) return connectTcp(path === undefined ? { host, port } : { path });
   if (pinned !== undefined) return connectTls({ host, port, ...tls, ...pinnedTo(pinned) });
   const name = isIP(host) === 0 ? { servername: host } : {};
-  return connectTls({ host, port, secureContext: clientContext(tls), ...name });
+  return connectTls({ host, port, ...clientOptions(tls), ...name });
 }
 
 /** @throws Node's errors; `code` is ETIMEDOUT if the other side does not answer in time. */

@@ -9,6 +9,7 @@ import { connect, createServer, type Server } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { splitAddress } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { protocolOptions } from "./tls-policy.ts";
 
 const timeoutMs = 3000;
 const handshakeMsMax = 2000;
@@ -52,7 +53,8 @@ export function askPort(address: string, request: string): Promise<string> {
  */
 export function certificateAt(address: string): Promise<X509Certificate | null> {
   return new Promise((resolve) => {
-    const socket = connectTls({ ...splitAddress(address), rejectUnauthorized: false }, () => {
+    const options = { ...protocolOptions(), rejectUnauthorized: false };
+    const socket = connectTls({ ...splitAddress(address), ...options }, () => {
       resolve(socket.getPeerX509Certificate() ?? null);
       socket.destroy();
     });

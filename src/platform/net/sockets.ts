@@ -6,6 +6,7 @@
  * are not delayed.
  * @module
  */
+import { X509Certificate } from "node:crypto";
 import { assert } from "../../base/assert.ts";
 import { loadNative, type NativeSocketCalls } from "../native/native.ts";
 import { afterTick, beginTick, endTick } from "./after-tick.ts";
@@ -85,6 +86,12 @@ export class NativeSocket {
   /** Makes a new connection expect a TLS handshake. @returns false if there is no memory. */
   secure(context: NativeTlsContext): boolean {
     return this.set.calls.socketsSecure(this.slot, context.handle) === 0;
+  }
+
+  /** The verified certificate of the client, if it has sent one. */
+  certificate(): X509Certificate | null {
+    const encoded = this.closed ? null : this.set.calls.socketsCertificate(this.slot);
+    return encoded === null ? null : new X509Certificate(encoded);
   }
 
   /** The size of the buffers for a TLS handshake, an incomplete record and unsent ciphertext. */

@@ -11,7 +11,7 @@ const path = (name: string) =>
 const pem = (name: string) => readFileSync(path(name));
 
 test("TLS context: empty, truncated and mismatched files are refused", () => {
-  const valid = { cert: pem("server"), key: pem("server.key"), minVersion: "TLSv1.2" } as const;
+  const valid = { cert: pem("server"), key: pem("server.key"), clients: "required" } as const;
   expect(NativeTlsContext.create(valid)).not.toBeNull();
   for (const name of ["cert", "key"] as const)
     for (const length of [0, 100])
@@ -25,7 +25,7 @@ test("TLS context: FIPS mode without a FIPS provider leaves no algorithm", { tag
   const script = `
     const { NativeTlsContext } = require(process.argv[1]);
     const [cert, key] = process.argv.slice(2).map((path) => fs.readFileSync(path));
-    const files = { cert, key, minVersion: "TLSv1.2" };
+    const files = { cert, key };
     for (const fips of [false, true]) {
       require("node:crypto").setFips(fips);
       let context = null;

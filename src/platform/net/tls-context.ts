@@ -1,20 +1,14 @@
 /**
- * The addon's counterpart of a `SecureContext` for a server. Hazard: an operator who restricts TLS
- * with Node's options, such as `--tls-cipher-list`, expects that to apply to every port. The
- * defaults of `node:tls` are therefore passed on, and interpreted as Node interprets them.
+ * The addon's counterpart of a `SecureContext` for a server. It gets the same policy and the same
+ * defaults of `node:tls`, and interprets them as Node does.
  * @module
  */
-import tls, { type SecureVersion } from "node:tls";
+import tls from "node:tls";
+import { systemRandom } from "../crypto/random.ts";
 import { loadNative } from "../native/native.ts";
+import { cipherLists, protocolOptions, type ServerTls } from "./tls-policy.ts";
 
-/** The contents of PEM files. */
-export interface ServerTls {
-  readonly cert: Buffer;
-  readonly key: Buffer;
-  /** If set, clients need a certificate from one of these authorities. */
-  readonly ca?: Buffer;
-  readonly minVersion: SecureVersion;
-}
+const ticketKeysBytes = 80;
 
 /** RFC 8446, appendix D. */
 const versions = { TLSv1: 0x301, "TLSv1.1": 0x302, "TLSv1.2": 0x303, "TLSv1.3": 0x304 };
@@ -32,22 +26,25 @@ export class NativeTlsContext {
   }
 
   /** @returns null if there is no addon, or if it cannot use Node's OpenSSL or these files. */
-  static create({ cert, key, ca, minVersion }: ServerTls): NativeTlsContext | null {
-    const names = tls.DEFAULT_CIPHERS.split(":").filter((name) => name !== "");
-    const isSuite = (name: string): boolean => /^!?TLS_/.test(name);
-    const ciphers = names.filter((name) => !isSuite(name)).join(":");
-    const suites = names.filter(isSuite).join(":");
+  static create({ cert, key, ca, clients }: ServerTls): NativeTlsContext | null {
+    const { ciphers, suites } = cipherLists();
     const groups = tls.DEFAULT_ECDH_CURVE === "auto" ? "" : tls.DEFAULT_ECDH_CURVE;
     const lists = [ciphers, suites, groups].map((list) => Buffer.from(`${list}\0`));
     // OpenSSL also completes the server's own chain from the authorities.
     const authorities = ca ?? Buffer.from(tls.getCACertificates("extra").join("\n"));
     const handle = loadNative()?.tlsContext(
       [cert, key, authorities, ...lists],
-      versions[ciphers === "" ? "TLSv1.3" : minVersion],
+      versions[protocolOptions().minVersion],
       versions[tls.DEFAULT_MAX_VERSION],
-      ca === undefined ? 0 : 1,
+      ca === undefined ? 0 : clients === "required" ? 2 : 1,
     );
     return handle === undefined || handle < 0 ? null : new NativeTlsContext(handle);
+  }
+
+  renewTicketKeys(): void {
+    const keys = systemRandom.secret(ticketKeysBytes, "ticket-key");
+    loadNative()?.tlsTicketKeys(this.handle, keys);
+    keys.fill(0);
   }
 
   /** Its keys are zeroed once its last connection has closed. */

@@ -9,6 +9,7 @@
 import { X509Certificate } from "node:crypto";
 import { createSecureContext, type PeerCertificate, type SecureContext } from "node:tls";
 import { defaultAuthorities } from "./authorities.ts";
+import { protocolOptions, refuseRevocationList, verifiesServer } from "./tls-policy.ts";
 
 /** The contents of PEM files. */
 export interface ClientTls {
@@ -19,22 +20,31 @@ export interface ClientTls {
   readonly key?: string | Buffer;
 }
 
+type Authorities = string | Buffer | (string | Buffer)[];
+
 const defaults: ClientTls = {};
 const contexts = new WeakMap<ClientTls, { trusted: unknown; context: SecureContext }>();
 
 /**
- * The context for `tls.connect`. It is cached for each `tls` object, because parsing hundreds of
- * certificates blocks the thread for tens of milliseconds.
+ * The options for an outgoing connection. The context is cached for each `tls` object, because
+ * parsing hundreds of certificates blocks the thread for tens of milliseconds.
  * @param ca - The current authorities, if they can differ from those in `tls`.
- * @throws OpenSSL's errors, with `code`, for an invalid client certificate or key.
+ * @throws OpenSSL's errors, with `code`, for an invalid client certificate or key;
+ *   CRL_NOT_SUPPORTED.
  */
-export function clientContext(tls: ClientTls, ca = tls.ca): SecureContext {
+export function clientOptions(tls: ClientTls, ca: Authorities | undefined = tls.ca) {
+  return { ...verifiesServer, secureContext: clientContext(tls, ca) };
+}
+
+function clientContext(tls: ClientTls, ca: Authorities | undefined): SecureContext {
   const { cert, key } = tls;
   const owner = ca === undefined && cert === undefined ? defaults : tls;
   const trusted = ca ?? defaultAuthorities();
   const cached = contexts.get(owner);
   if (cached?.trusted === trusted) return cached.context;
-  const context = createSecureContext({ ca: trusted, cert, key });
+  refuseRevocationList(ca);
+  // Node would replace the text of an empty file with its default authorities.
+  const context = createSecureContext({ ...protocolOptions(), ca: [trusted].flat(), cert, key });
   contexts.set(owner, { trusted, context });
   return context;
 }
@@ -43,6 +53,8 @@ export function clientContext(tls: ClientTls, ca = tls.ca): SecureContext {
 export function pinnedTo(certificate: string) {
   const { fingerprint256 } = new X509Certificate(certificate);
   return {
+    ...protocolOptions(),
+    ...verifiesServer,
     ca: certificate,
     allowPartialTrustChain: true,
     checkServerIdentity: (_host: string, shown: PeerCertificate) =>

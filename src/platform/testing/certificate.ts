@@ -1,10 +1,10 @@
 /**
- * Test helper: creates a self-signed certificate with `openssl`. It is also its own authority.
+ * Test helper: creates certificates with `openssl`. A self-signed one is also an authority.
  * @module
  */
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { mkdtempSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 
 export interface TestCertificate {
   /** PEM. */
@@ -25,13 +25,45 @@ export function makeExpiringCertificate(
   days: number,
   ...names: string[]
 ): TestCertificate {
+  const subjects = ["IP:127.0.0.1", ...names.map((name) => `DNS:${name}`)].join(",");
+  return create(folder, [
+    "-days",
+    String(days),
+    "-subj",
+    "/CN=test",
+    "-addext",
+    `subjectAltName=${subjects}`,
+  ]);
+}
+
+/** @param more - Further arguments of `openssl req`. */
+export function issueCertificate(
+  issuer: TestCertificate,
+  subject: string,
+  ...more: string[]
+): TestCertificate {
+  const folder = mkdtempSync(join(dirname(issuer.caFile), "issued-"));
+  return create(folder, [
+    "-CA",
+    issuer.caFile,
+    "-CAkey",
+    issuer.keyFile,
+    "-utf8",
+    "-subj",
+    subject,
+    ...more,
+  ]);
+}
+
+/** Stands in for a certificate revocation list, which nothing parses. */
+export const revocationList = "-----BEGIN X509 CRL-----\nMAA=\n-----END X509 CRL-----\n";
+
+function create(folder: string, more: readonly string[]): TestCertificate {
   const keyFile = join(folder, "tls.key");
   const caFile = join(folder, "tls.pem");
-  const subjects = ["IP:127.0.0.1", ...names.map((name) => `DNS:${name}`)].join(",");
   const words = [
     ...["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"],
-    ...["-days", String(days), "-keyout", keyFile, "-out", caFile],
-    ...["-subj", "/CN=test", "-addext", `subjectAltName=${subjects}`],
+    ...["-keyout", keyFile, "-out", caFile, ...more],
   ];
   execFileSync("openssl", words, { stdio: "ignore" });
   const read = (path: string): string => readFileSync(path, "utf8");

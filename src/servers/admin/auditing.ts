@@ -4,7 +4,6 @@
  * purposes are recorded, and the subject of a call once it is known to be valid.
  * @module
  */
-import type { TLSSocket } from "node:tls";
 import {
   ConnectError,
   createContextKey,
@@ -19,6 +18,7 @@ import {
   codeOf,
 } from "../../audit/event.ts";
 import type { ErrorCode } from "../../base/errors.ts";
+import { verifiedCertificate } from "../../platform/net/tls-policy.ts";
 import { RefusalSchema } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import { SessionService } from "../../proto/strongroom/admin/v1/session_pb.ts";
 import { groupHeader } from "./find.ts";
@@ -54,7 +54,7 @@ export function callerOf(
   const from = { from: address, port: remotePort, ...(user && { user: user.name }) };
   if (credential === null) return from;
   if (credential !== "certificate") return { who: credential, ...from };
-  const { subject } = (socket as TLSSocket).getPeerX509Certificate() ?? { subject: "" };
+  const { subject } = verifiedCertificate(socket) ?? { subject: "" };
   return { who: `certificate ${subject.replaceAll("\n", ", ").slice(0, subjectMax)}`, ...from };
 }
 

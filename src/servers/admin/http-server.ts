@@ -13,10 +13,10 @@ import {
   type Http2ServerResponse,
   type ServerHttp2Session,
 } from "node:http2";
-import { createServer as createHttps, type Server as HttpsServer } from "node:https";
 import { type AddressInfo, Socket } from "node:net";
 import { StrongroomError } from "../../base/errors.ts";
-import { checkServerFiles, sessionOptions } from "../../platform/net/server-files.ts";
+import { NodeTlsPort } from "../../platform/net/node-tls-port.ts";
+import type { PortCertificates } from "../../platform/net/port-certificates.ts";
 
 /** RFC 9113, section 3.4. */
 const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");
@@ -41,16 +41,8 @@ export const listenerLimits: HttpLimits = {
   streamsMax: 32,
 };
 
-const minVersion = "TLSv1.2";
 /** How much of a request is still read and discarded after the connection's last response. */
 const lingerBytesMax = 64 * 1024;
-
-export interface HttpTls {
-  readonly cert: Buffer;
-  readonly key: Buffer;
-  /** CA certificates. Clients with a certificate issued by one of them do not need a token. */
-  readonly ca?: Buffer;
-}
 
 export type AdminRequest = IncomingMessage | Http2ServerRequest;
 export type AdminResponse = ServerResponse | Http2ServerResponse;
@@ -70,15 +62,13 @@ interface HttpAddress {
   readonly host: string;
   /** If 0, the system chooses a free port. */
   readonly port: number;
-  readonly tls?: HttpTls | undefined;
+  readonly tls?: PortCertificates | undefined;
   /** The port's name in error messages. */
   readonly name?: string;
 }
 
 export interface HttpServer {
   readonly port: number;
-  /** See `AdminServer.prepareTls`. */
-  prepareTls(tls: HttpTls): () => void;
   close(): Promise<void>;
 }
 
@@ -141,11 +131,7 @@ function bounded(request: AdminRequest, limits: HttpLimits, work: () => Access):
   return work();
 }
 
-function firstVersion(
-  listener: HttpListener,
-  limits: HttpLimits,
-  tls: HttpTls | undefined,
-): Server {
+function firstVersion(listener: HttpListener, limits: HttpLimits): Server {
   const closing = new WeakSet<Socket>();
   const answer = (request: IncomingMessage, response: ServerResponse): Access => {
     // One packet can hold hundreds of pipelined requests, none of which would get its response.
@@ -165,24 +151,7 @@ function firstVersion(
     maxHeaderSize: limits.headerBytesMax,
     connectionsCheckingInterval: Math.ceil(limits.requestMsMax / 4),
   };
-  if (tls !== undefined) checkServerFiles(tls);
-  const server =
-    tls === undefined
-      ? createServer(options, answer)
-      : createHttps(
-          {
-            ...options,
-            ...tls,
-            ...sessionOptions(tls),
-            ALPNProtocols: ["h2", "http/1.1"],
-            minVersion,
-            handshakeTimeout: limits.requestMsMax,
-            // Clients without a certificate can use the token instead.
-            requestCert: tls.ca !== undefined,
-            rejectUnauthorized: false,
-          },
-          answer,
-        );
+  const server = createServer(options, answer);
   server.requestTimeout = limits.requestMsMax;
   server.headersTimeout = limits.requestMsMax;
   server.on("checkContinue", (request: IncomingMessage, response: ServerResponse) => {
@@ -309,14 +278,14 @@ function peerOf({ remoteAddress, remotePort }: Pick<Socket, "remoteAddress" | "r
   return `${remoteAddress} ${remotePort}`;
 }
 
-/** @throws ADMIN_TLS_INVALID. */
-function whereTlsValid<T>(work: () => T): T {
-  try {
-    return work();
-  } catch (cause) {
-    const { code, name } = cause as NodeJS.ErrnoException;
-    throw new StrongroomError("ADMIN_TLS_INVALID", code ?? name, { cause });
-  }
+/** @returns a function to call when the port closes. @throws ADMIN_TLS_INVALID. */
+function secure(server: Server, certificates: PortCertificates, limits: HttpLimits): () => void {
+  const tls = new NodeTlsPort({
+    handshakeTimeout: limits.requestMsMax,
+    ALPNProtocols: ["h2", "http/1.1"],
+  });
+  tls.secure(server);
+  return certificates.attach("admin port", tls);
 }
 
 /**
@@ -334,16 +303,14 @@ export async function openHttpServer(
     limiter.admit(request.socket, access);
     return access;
   };
-  const first = whereTlsValid(() => firstVersion(limited, limits, address.tls));
+  const first = firstVersion(limited, limits);
   const second = secondVersion(limited, limits);
   const sockets = new Set<Socket>();
-  const event = address.tls === undefined ? "connection" : "secureConnection";
   // The handler for HTTP/1.1 connections. This server is also the listener, because its timeouts do
   // not work otherwise.
-  const [takeFirst] = first.listeners(event) as ((socket: Socket) => void)[];
-  first.removeAllListeners(event);
-  first.on("connection", limiter.take);
-  first.on(event, (socket: Socket) => {
+  const [takeFirst] = first.listeners("connection") as ((socket: Socket) => void)[];
+  first.removeAllListeners("connection");
+  first.on("connection", (socket: Socket) => {
     sockets.add(socket);
     socket.once("close", () => sockets.delete(socket));
     sniff(socket, limits, (isSecond) => {
@@ -351,16 +318,17 @@ export async function openHttpServer(
       else takeFirst?.call(first, socket);
     });
   });
-  await listen(first, address);
+  const detach = address.tls && secure(first, address.tls, limits);
+  first.prependListener("connection", limiter.take);
+  await listen(first, address).catch((error) => {
+    detach?.();
+    throw error;
+  });
   return {
     port: (first.address() as AddressInfo).port,
-    prepareTls: (tls) => {
-      const options = { ...tls, ...sessionOptions(tls), minVersion } as const;
-      whereTlsValid(() => checkServerFiles(options));
-      return () => (first as HttpsServer).setSecureContext(options);
-    },
     close: () =>
       new Promise((resolve) => {
+        detach?.();
         first.close(() => resolve());
         for (const socket of sockets) socket.destroy();
       }),

@@ -3,7 +3,6 @@
  * before the body is read. `services.ts` lists the right that each method requires.
  * @module
  */
-import type { TLSSocket } from "node:tls";
 import {
   Code,
   type ConnectRouter,
@@ -20,6 +19,8 @@ import { type Audit, noAudit } from "../../audit/event.ts";
 import { isLoopback } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { systemRandom } from "../../platform/crypto/random.ts";
+import { type CertificatePaths, PortCertificates } from "../../platform/net/port-certificates.ts";
+import { verifiedCertificate } from "../../platform/net/tls-policy.ts";
 import { systemClock } from "../../platform/process/clock.ts";
 import { DataService } from "../../proto/strongroom/admin/v1/data_pb.ts";
 import { auditInterceptor, callerKey, callerOf, noteRefusal } from "./auditing.ts";
@@ -37,7 +38,6 @@ import {
   type AdminResponse,
   type HttpLimits,
   type HttpServer,
-  type HttpTls,
   listenerLimits,
   openHttpServer,
 } from "./http-server.ts";
@@ -71,7 +71,8 @@ export interface AdminOptions {
   readonly host: string;
   /** If 0, the system chooses a free port. */
   readonly port: number;
-  readonly tls?: HttpTls | undefined;
+  /** From `adminCertificates`. */
+  readonly tls?: PortCertificates | undefined;
   /** The address of a reverse proxy in front of this port, from `parsePublicUrl`. */
   readonly publicUrl?: URL | undefined;
   /** The current startup step, which is returned for all calls until `attach` is called. */
@@ -90,24 +91,13 @@ export interface AdminServer {
   pages(): Pages;
   /** Starts answering calls. */
   attach(services: AdminServices): void;
-  /**
-   * Validates new certificates for a TLS server. New connections use them once the returned
-   * function has been called.
-   * @throws ADMIN_TLS_INVALID.
-   */
-  prepareTls(tls: HttpTls): () => void;
   /** Stops listening and closes all connections. */
   close(): Promise<void>;
 }
 
-/**
- * True if the client has a certificate from the CA. Node also reports a resumed TLS 1.3 session
- * without a certificate as authorized, so this checks that there is a certificate.
- */
-function hasCertificate({ socket }: AdminRequest): boolean {
-  const { authorized, getPeerX509Certificate } = socket as Partial<TLSSocket>;
-  if (authorized !== true || getPeerX509Certificate === undefined) return false;
-  return getPeerX509Certificate.call(socket as TLSSocket) !== undefined;
+/** Clients with a certificate from one of the authorities need no token. All others can use one. */
+export function adminCertificates(paths: CertificatePaths): PortCertificates {
+  return new PortCertificates(paths, { clients: "lenient", code: "ADMIN_TLS_INVALID" });
 }
 
 function accessOf(who: Principal): Access {
@@ -183,7 +173,10 @@ class AdminRouter {
     this.#isAdmin = tokenCheck(options.token);
     this.#isReader = tokenCheck(options.readToken);
     const { host, tls, publicUrl } = options;
-    this.#isOwnName = hostCheck({ host, certificate: tls?.cert, publicUrl });
+    this.#isOwnName = hostCheck({ host, publicUrl });
+    tls?.onChange((pem) => {
+      this.#isOwnName = hostCheck({ host, certificate: Buffer.from(pem), publicUrl });
+    });
     this.#publicUrl = publicUrl ?? null;
     this.#files = consoleFiles(publicUrl?.pathname ?? "/");
     this.#progress = options.progress ?? (() => "");
@@ -203,16 +196,11 @@ class AdminRouter {
     this.#progress = null;
   }
 
-  /** @param own - This server's names from now on. */
-  rename(own: ReturnType<typeof hostCheck>): void {
-    this.#isOwnName = own;
-  }
-
   #credentialOf(request: AdminRequest, { session }: Visit): Credential | null {
     const { authorization } = request.headers;
     if (session?.isOperator === true) return "console";
     // A proxy's own certificate would make all of its clients operators.
-    if (hasCertificate(request) && !isForwarded(request.headers)) return "certificate";
+    if (verifiedCertificate(request.socket) && !isForwarded(request.headers)) return "certificate";
     if (this.#isAdmin(authorization)) return "token";
     return this.#isReader(authorization) ? "read token" : null;
   }
@@ -303,14 +291,6 @@ export async function serveAdmin(options: AdminOptions): Promise<AdminServer> {
     attach: (services) => {
       attached = services;
       adminRouter.attach(services);
-    },
-    prepareTls: (next) => {
-      const own = hostCheck({ host, certificate: next.cert, publicUrl: options.publicUrl });
-      const renew = listener.prepareTls(next);
-      return () => {
-        adminRouter.rename(own);
-        renew();
-      };
     },
     close: () => {
       attached?.overview.close();

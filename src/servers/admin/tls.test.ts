@@ -1,6 +1,5 @@
 // Goal: with TLS, a client certificate from the CA replaces the token, and no other certificate
 // does. The token is only sent to the right server.
-import { generateKeyPairSync } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { request } from "node:https";
 import { connect } from "node:net";
@@ -13,12 +12,14 @@ import { AdminService } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import { type AdminTarget, connectAdmin, findNode } from "./client.ts";
 import { listenerLimits } from "./http-server.ts";
 import { readRunFile, writeRunFile } from "./run-file.ts";
+import { adminCertificates } from "./serve.ts";
 import { disk, openTestPort, type TestPort } from "./testing/port.ts";
 
-const pem = (name: string) =>
-  readFileSync(new URL(`testdata/${name}.pem`, import.meta.url), "latin1");
-const tls = { cert: Buffer.from(pem("server")), key: Buffer.from(pem("server.key")) };
-const mutual = { ...tls, ca: Buffer.from(pem("ca")) };
+const path = (name: string) => new URL(`testdata/${name}.pem`, import.meta.url).pathname;
+const pem = (name: string) => readFileSync(path(name), "latin1");
+const files = { cert: path("server"), key: path("server.key") };
+const tls = adminCertificates(files);
+const mutual = adminCertificates({ ...files, ca: path("ca") });
 const operator = { cert: pem("client"), key: pem("client.key") };
 const outsider = { cert: pem("outsider"), key: pem("outsider.key") };
 const ca = pem("ca");
@@ -44,13 +45,10 @@ test("tls: other addresses than loopback need TLS", async () => {
 });
 
 test("tls: invalid certificate files are refused", async () => {
-  const bad = { cert: Buffer.from("x"), key: tls.key };
-  await expect(openTestPort({ tls: bad })).rejects.toMatchObject({ code: "ADMIN_TLS_INVALID" });
-  const other = { cert: tls.cert, key: Buffer.from(outsider.key) };
-  await expect(openTestPort({ tls: other })).rejects.toMatchObject({ code: "ADMIN_TLS_INVALID" });
-  const key = generateKeyPairSync("ed25519").privateKey.export({ type: "pkcs8", format: "pem" });
-  const mixed = { cert: tls.cert, key: Buffer.from(key) };
-  await expect(openTestPort({ tls: mixed })).rejects.toMatchObject({ code: "ADMIN_TLS_INVALID" });
+  for (const wrong of [{ cert: files.key }, { key: path("outsider.key") }, { ca: files.key }]) {
+    const opening = openTestPort({ tls: adminCertificates({ ...files, ...wrong }) });
+    await expect(opening).rejects.toMatchObject({ code: "ADMIN_TLS_INVALID" });
+  }
 });
 
 test("tls: a certificate from the CA replaces the token; another does not", async () => {

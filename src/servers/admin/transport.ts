@@ -9,8 +9,7 @@ import type { Interceptor, Transport } from "@connectrpc/connect";
 import { createConnectTransport } from "@connectrpc/connect-node";
 import { isLoopback } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
-import { defaultAuthorities } from "../../platform/net/authorities.ts";
-import { pinnedTo } from "../../platform/net/trust.ts";
+import { clientOptions, pinnedTo } from "../../platform/net/trust.ts";
 import { type AdminTarget, groupHeader } from "./find.ts";
 
 const answerMsMax = 120_000;
@@ -18,8 +17,13 @@ const answerBytesMax = 64 * 2 ** 20;
 
 function tlsOptions({ ca, cert, key, pinned }: AdminTarget): RequestOptions {
   const own = cert === undefined || key === undefined ? {} : { cert, key };
-  if (pinned === undefined) return { ...own, ca: ca ?? defaultAuthorities() };
-  return { ...own, ...pinnedTo(pinned) };
+  if (pinned !== undefined) return { ...own, ...pinnedTo(pinned) };
+  try {
+    return clientOptions(own, ca);
+  } catch (cause) {
+    const detail = `--tls-ca, --tls-cert or --tls-key: ${(cause as Error).message}`;
+    throw new StrongroomError("CONFIG_INVALID", detail, { cause });
+  }
 }
 
 /**

@@ -10,9 +10,15 @@
  * unchanged.
  * @module
  */
+import type { X509Certificate } from "node:crypto";
 import { type Server, Socket } from "node:net";
+import { namesIn } from "../../platform/net/certificate-names.ts";
+import type { TrustCheck } from "../../platform/net/port-certificates.ts";
 import type { NativeSocket, NativeSockets } from "../../platform/net/sockets.ts";
+import { verifiedCertificate } from "../../platform/net/tls-policy.ts";
+import type { Connection } from "../redis/connection/connection.ts";
 import type { Transport } from "../redis/connection-api.ts";
+import { loginWithCertificate } from "../redis/server/certificate-login.ts";
 import type { RedisServer } from "../redis/server/server.ts";
 import { NativeTransport, type Shared } from "./native-socket.ts";
 import { Outbox } from "./outbox.ts";
@@ -79,6 +85,8 @@ export class Acceptor {
   private readonly server: RedisServer;
   private readonly shared: Shared | null;
   private readonly own = new WeakSet<Transport>();
+  /** Of TLS clients. Parsing is costly, so it waits until the certificate is needed. */
+  private readonly certificates = new WeakMap<Transport, () => X509Certificate | null>();
 
   /** @param sockets - If null, all connections use Node's sockets. */
   constructor(server: RedisServer, sockets: NativeSockets | null) {
@@ -116,6 +124,22 @@ export class Acceptor {
       if (this.own.has(client.transport)) client.kill();
   }
 
+  closeUntrusted(isTrusted: TrustCheck): void {
+    for (const client of [...this.server.clients.values()]) {
+      const certificate = this.certificates.get(client.transport)?.();
+      if (certificate && !isTrusted(certificate)) client.revoke();
+    }
+  }
+
+  /** Call before the connection's first command. */
+  private identify(connection: Connection, read: () => X509Certificate | null): void {
+    this.certificates.set(connection.transport, read);
+    loginWithCertificate(this.server, connection, () => {
+      const found = read();
+      return found && { serialNumber: found.serialNumber, names: (field) => namesIn(found, field) };
+    });
+  }
+
   private join(shared: Shared, slot: number, unixPath: string): void {
     const { sockets } = shared;
     const transport = new NativeTransport(shared, namesAt(sockets, slot, unixPath));
@@ -134,7 +158,10 @@ export class Acceptor {
     if (typeof connection === "string") {
       socket.send(Buffer.from(connection, "latin1"), 0, connection.length);
       socket.close(true);
-    } else transport.attach(connection, socket);
+      return;
+    }
+    transport.attach(connection, socket);
+    this.identify(connection, () => socket.certificate());
   }
 
   /** Creates a connection for `accepted`, or refuses it. */
@@ -154,6 +181,7 @@ export class Acceptor {
       return;
     }
     prepare(socket, options);
+    if (!plain) this.identify(connection, () => verifiedCertificate(socket));
     transport.attach(connection, plain);
     if (rewrapped !== null) socket.resume();
     else if (plain) socket.on("data", (chunk: Buffer) => read(chunk.length, chunk));

@@ -195,7 +195,7 @@ test("listen: a port in use and an invalid certificate have error codes", async 
     code: "SERVER_LISTEN_FAILED",
   });
   const wrong = { tlsPort: 0, tlsCert: "/nonexistent", tlsKey: key };
-  await expect(serveRedis({ ...base, ...wrong })).rejects.toMatchObject({
+  await expect(rig.serve(wrong)).rejects.toMatchObject({
     code: "SERVER_TLS_INVALID",
   });
 });

@@ -14,36 +14,33 @@ import {
 } from "node:net";
 import type { Audit } from "../../audit/event.ts";
 import { type BindAddress, parseBind } from "../../base/address.ts";
+import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
-import { parseCertificates, usedCertificates } from "../../platform/net/expiry.ts";
+import type { PortCertificates } from "../../platform/net/port-certificates.ts";
 import { type NativeSocket, nativeSockets } from "../../platform/net/sockets.ts";
 import { keepAliveTime } from "../../platform/process/scheduler.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
 import type { ClusterAccess } from "../redis/cluster-api.ts";
-import type { ServerOptions, TlsPaths } from "../redis/config/options.ts";
+import type { ServerOptions } from "../redis/config/options.ts";
 import type { Engine } from "../redis/engine-api.ts";
 import { finishClients } from "../redis/server/clean-stop.ts";
 import { RedisServer } from "../redis/server/server.ts";
 import { type AcceptOptions, Acceptor } from "./accept.ts";
 import { nodeHost } from "./host.ts";
-import {
-  handshakeMsDefault,
-  type TlsFiles,
-  TlsListener,
-  type TlsSettings,
-  tlsOptions,
-} from "./tls-listener.ts";
+import { TlsListener } from "./tls-listener.ts";
 import { UnixPath } from "./unix-path.ts";
 
 /** With port 0, the system chooses a port. Without a port, the server does not listen. */
-export interface Sockets extends TlsFiles {
-  /** Called whenever the TLS port starts to use a certificate. */
-  readonly onCertificate?: (pem: string) => void;
+export interface Sockets {
   readonly port?: number;
   /** Addresses to listen on, as in redis.conf. */
   readonly bind?: readonly string[];
   readonly unixSocket?: string;
   readonly tlsPort?: number;
+  /** Needed for `tlsPort`. CONFIG SET changes them for all ports that share them. */
+  readonly certificates?: PortCertificates | undefined;
+  /** Maximum duration of a TLS handshake in ms. Default 10 s. */
+  readonly handshakeMsMax?: number;
   /** Use Node's sockets, even if the addon is available. */
   readonly nodeSockets?: boolean;
 }
@@ -73,12 +70,6 @@ export interface Listening {
   readonly addresses: readonly string[];
   /** Port of the first TCP listener, or 0 if there is none. */
   readonly port: number;
-  /**
-   * Rereads the TLS files, or reads different ones. Once the returned function has been called, new
-   * connections use them and CONFIG GET shows them.
-   * @throws StrongroomError SERVER_TLS_INVALID.
-   */
-  prepareTls(paths: TlsPaths): () => void;
   /** Stops listening, and closes each connection after its replies. `close` must follow. */
   drain(): Promise<void>;
   /** Stops listening and closes all connections. */
@@ -140,6 +131,7 @@ class Listeners {
   /** The addon's listening sockets. */
   private readonly native: NativeSocket[] = [];
   private secure: TlsListener | null = null;
+  private detach = (): void => {};
   private readonly files: UnixPath[] = [];
   readonly addresses: string[] = [];
   port = 0;
@@ -163,10 +155,7 @@ class Listeners {
   }
 
   async tls(where: BindAddress, port: number, secure: TlsListener): Promise<void> {
-    // A client that ends its stream during the handshake is closed at once.
-    const server = createServer({ allowHalfOpen: false, noDelay: true }, (socket) =>
-      secure.begin(socket),
-    );
+    const server = createServer({ noDelay: true }, (socket) => secure.begin(socket));
     if ((await this.listens(server, where, port)) && secure.isNative)
       this.takeOver(server, this.accepting(""), secure);
   }
@@ -178,13 +167,11 @@ class Listeners {
     return bound !== null;
   }
 
-  /** See `TlsListener.prepare`. Zeroes the private key. */
-  prepareTls(tls: TlsSettings): () => void {
-    try {
-      return this.secure?.prepare(tls) ?? (() => {});
-    } finally {
-      tls.key.fill(0);
-    }
+  private openTls({ certificates, handshakeMsMax }: Sockets): void {
+    assert(certificates !== undefined);
+    const name = this.redis.dataServer === null ? "client port" : "sentinel port";
+    this.secure = new TlsListener(this.redis, this.acceptor, this.accepting(""), handshakeMsMax);
+    this.detach = certificates.attach(name, this.secure);
   }
 
   async unix(path: string): Promise<void> {
@@ -222,9 +209,9 @@ class Listeners {
   }
 
   /** Opens the sockets. If one fails, closes the ones that are already open. */
-  async open(options: Sockets, tls: TlsSettings | null): Promise<void> {
+  async open(options: Sockets): Promise<void> {
     try {
-      this.secure = tls && new TlsListener(this.redis, this.acceptor, this.accepting(""), tls);
+      if (options.tlsPort !== undefined) this.openTls(options);
       for (const address of (options.bind ?? bindDefault).map(parseBind)) {
         if (options.port !== undefined) await this.tcp(address, options.port);
         if (this.secure !== null) await this.tls(address, options.tlsPort as number, this.secure);
@@ -235,8 +222,6 @@ class Listeners {
     } catch (error) {
       await this.close();
       throw error;
-    } finally {
-      tls?.key.fill(0);
     }
   }
 
@@ -250,40 +235,10 @@ class Listeners {
   async close(): Promise<void> {
     this.stopListening();
     this.acceptor.closeConnections();
+    this.detach();
     this.secure?.destroy();
     await Promise.all(this.closing);
   }
-}
-
-function noteCertificates({ dataServer, onCertificate }: ListenOptions, tls: TlsSettings): void {
-  // The file may also contain the private key.
-  onCertificate?.(parseCertificates(tls.cert)[0].toString());
-  usedCertificates.noteListener(dataServer === undefined ? "client port" : "sentinel port", tls);
-}
-
-/** Reloads the certificates of running listeners. `files` are the ones given at startup. */
-function tlsRenewal(redis: RedisServer, listeners: Listeners, files: ListenOptions) {
-  let checksClients = files.tlsCa !== undefined;
-  return (paths: TlsPaths): (() => void) => {
-    const { "tls-cert-file": tlsCert, "tls-key-file": tlsKey, "tls-ca-cert-file": tlsCa } = paths;
-    const demanded = tlsCa !== "" && redis.settings.get("tls-auth-clients") !== "no";
-    if (checksClients && !demanded)
-      throw new StrongroomError(
-        "SERVER_TLS_INVALID",
-        "without tls-ca-cert-file, clients would no longer need a certificate. To allow that, " +
-          "restart the node with tls-auth-clients no",
-      );
-    const { handshakeMsMax = handshakeMsDefault } = files;
-    const authority = demanded ? { tlsCa } : {};
-    const tls = tlsOptions({ tlsCert, tlsKey, ...authority, handshakeMsMax });
-    const renew = listeners.prepareTls(tls);
-    return () => {
-      renew();
-      noteCertificates(files, tls);
-      checksClients = demanded;
-      for (const [name, path] of Object.entries(paths)) redis.settings.set(name, path);
-    };
-  };
 }
 
 /**
@@ -292,7 +247,6 @@ function tlsRenewal(redis: RedisServer, listeners: Listeners, files: ListenOptio
  */
 export async function serveRedis(options: ListenOptions): Promise<Listening> {
   const bind = options.bind ?? bindDefault;
-  const tls = options.tlsPort === undefined ? null : tlsOptions(options);
   const redis = new RedisServer({
     engine: options.engine,
     cluster: options.cluster ?? null,
@@ -302,11 +256,9 @@ export async function serveRedis(options: ListenOptions): Promise<Listening> {
     audit: options.audit,
     auditLogins: options.auditLogins,
     settings: {
-      "tls-cert-file": options.tlsCert ?? "",
-      "tls-key-file": options.tlsKey ?? "",
-      "tls-ca-cert-file": options.tlsCa ?? "",
       ...options.settings,
-      ...(tls === null ? {} : { renewTls: (paths) => prepareTls(paths)() }),
+      certificates: options.certificates,
+      hasTlsPort: options.tlsPort !== undefined,
       port: options.port ?? 0,
       bind: bind.join(" "),
       unixsocket: options.unixSocket ?? "",
@@ -314,11 +266,9 @@ export async function serveRedis(options: ListenOptions): Promise<Listening> {
     },
   });
   const listeners = new Listeners(redis, options);
-  const prepareTls = tlsRenewal(redis, listeners, options);
   try {
     options.configure?.(redis);
-    await listeners.open(options, tls);
-    if (tls !== null) noteCertificates(options, tls);
+    await listeners.open(options);
   } catch (error) {
     redis.close();
     throw error;
@@ -333,7 +283,7 @@ export async function serveRedis(options: ListenOptions): Promise<Listening> {
     return finishClients(redis, keepAliveTime);
   };
   const { addresses, port } = listeners;
-  return { redis, addresses, port, prepareTls, drain, close };
+  return { redis, addresses, port, drain, close };
 }
 
 /**
@@ -345,6 +295,6 @@ export async function listenOn(
   options: Sockets,
 ): Promise<Pick<Listening, "addresses" | "port" | "close">> {
   const listeners = new Listeners(redis, options);
-  await listeners.open(options, options.tlsPort === undefined ? null : tlsOptions(options));
+  await listeners.open(options);
   return { addresses: listeners.addresses, port: listeners.port, close: () => listeners.close() };
 }

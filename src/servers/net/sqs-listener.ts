@@ -6,19 +6,19 @@
  */
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
 import type { Socket } from "node:net";
-import type { TlsOptions } from "node:tls";
 import { isLoopback, parseBind } from "../../base/address.ts";
+import { assert } from "../../base/assert.ts";
 import { outputGate } from "../../base/output-gate.ts";
 import { withTimeout } from "../../base/timeout.ts";
-import { usedCertificates } from "../../platform/net/expiry.ts";
+import { NodeTlsPort } from "../../platform/net/node-tls-port.ts";
+import type { PortCertificates } from "../../platform/net/port-certificates.ts";
 import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import { Exchange, type SqsReply, type SqsRequest } from "../sqs/protocol/http.ts";
 import type { SqsService } from "../sqs/service/service.ts";
 import { listenAt } from "./listen.ts";
 import { BodyReader, type Head } from "./sqs-body.ts";
-import { type TlsFiles, tlsOptions } from "./tls-listener.ts";
+import { handshakeMsDefault } from "./tls-listener.ts";
 
 /** The timeout for an idle socket. A receive can wait for up to 20 seconds. */
 const idleMsMax = 75_000;
@@ -39,12 +39,14 @@ const limits = {
   requireHostHeader: false,
 } as const;
 
-interface SqsSockets extends TlsFiles {
+interface SqsSockets {
   /** Addresses to listen on, as in redis.conf. */
   readonly bind: readonly string[];
   /** With port 0, the system chooses a port. Without a port, the server does not listen. */
   readonly port?: number;
   readonly tlsPort?: number;
+  /** Needed for `tlsPort`. */
+  readonly certificates?: PortCertificates | undefined;
   /** `SCHEME://HOST` for queue URLs. By default, it is taken from the request. */
   readonly origin?: string | undefined;
   readonly region: string;
@@ -60,7 +62,7 @@ export class SqsListener {
   private readonly service: SqsService;
   private readonly options: SqsSockets;
   private readonly servers: Server[] = [];
-  private readonly secure: TlsServer[] = [];
+  private detach = (): void => {};
   /** All open sockets, oldest first. */
   private readonly sockets = new Set<Socket>();
   /** The last request of each socket. */
@@ -83,12 +85,11 @@ export class SqsListener {
     const { port, tlsPort } = options;
     const listener = new SqsListener(service, options);
     try {
-      const tls = tlsPort === undefined ? null : tlsOptions(options);
+      const tls = tlsPort === undefined ? null : listener.openTls();
       for (const address of options.bind) {
         if (port !== undefined) await listener.listen(address, port, null);
         if (tlsPort !== undefined) await listener.listen(address, tlsPort, tls);
       }
-      tls?.key.fill(0);
     } catch (error) {
       await listener.close();
       throw error;
@@ -100,12 +101,12 @@ export class SqsListener {
     return this.sockets.size;
   }
 
-  private async listen(address: string, port: number, tls: TlsOptions | null): Promise<void> {
+  private async listen(address: string, port: number, tls: NodeTlsPort | null): Promise<void> {
     const scheme = tls === null ? "http" : "https";
     const begin = (request: IncomingMessage, response: ServerResponse): void =>
       this.begin(scheme, request, response);
-    const secure = tls && createTlsServer({ ...tls, ...limits }, begin);
-    const server = secure ?? createServer(limits, begin);
+    const server = createServer(limits, begin);
+    tls?.secure(server);
     server.timeout = idleMsMax;
     server.on("connection", (socket: Socket) => {
       if (this.sockets.size >= this.options.connectionsMax) return void socket.destroy();
@@ -116,22 +117,17 @@ export class SqsListener {
     if (bound === null) return;
     this.port ||= bound.port;
     this.servers.push(server);
-    if (secure !== null) this.secure.push(secure);
-    if (tls !== null) usedCertificates.noteListener("SQS port", tls);
   }
 
-  /**
-   * Reads the TLS files again. The returned function applies them to new connections.
-   * @throws SERVER_TLS_INVALID.
-   */
-  prepareTls(files: TlsFiles): () => void {
-    if (this.secure.length === 0) return () => {};
-    const tls = tlsOptions(files);
-    return () => {
-      for (const server of this.secure) server.setSecureContext(tls);
-      tls.key.fill(0);
-      usedCertificates.noteListener("SQS port", tls);
-    };
+  private openTls(): NodeTlsPort {
+    const { certificates } = this.options;
+    assert(certificates !== undefined);
+    const tls = new NodeTlsPort({
+      handshakeTimeout: handshakeMsDefault,
+      ALPNProtocols: ["http/1.1"],
+    });
+    this.detach = certificates.attach("SQS port", tls);
+    return tls;
   }
 
   private headOf(
@@ -202,6 +198,7 @@ export class SqsListener {
 
   /** Stops listening, and closes each connection after its reply. See `SqsService.drain`. */
   async close(): Promise<void> {
+    this.detach();
     const closed = this.servers
       .splice(0)
       .map((server) => new Promise((done) => server.close(done)));

@@ -18,15 +18,17 @@ import {
   test,
   vi,
 } from "vitest";
+import { PortCertificates } from "../../platform/net/port-certificates.ts";
 import { nativeSockets } from "../../platform/net/sockets.ts";
 import { NativeTlsContext } from "../../platform/net/tls-context.ts";
+import { keyAgeMsMax } from "../../platform/net/tls-policy.ts";
 import { pause, until } from "../../platform/testing/wait.ts";
 import { Acceptor } from "./accept.ts";
 import { NativeTransport } from "./native-socket.ts";
 import { SocketTransport } from "./socket.ts";
 import { encode, exchange, type Options, onlyTls, Rig, read } from "./testing/rig.ts";
 import { clientHello, TlsClient } from "./testing/tls-client.ts";
-import { TlsListener, tlsOptions } from "./tls-listener.ts";
+import { TlsListener } from "./tls-listener.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "tls-"));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -55,8 +57,7 @@ function chainFile(authorities: number): string {
 }
 
 function renew(tlsCa: string): void {
-  const files = { "tls-cert-file": issued.tlsCert, "tls-key-file": issued.tlsKey };
-  rig.listening.prepareTls({ ...files, "tls-ca-cert-file": tlsCa })();
+  rig.certificates.replace({ cert: issued.tlsCert, key: issued.tlsKey, ca: tlsCa || undefined });
 }
 
 /** Node's options, such as `--tls-cipher-list`, set these values. */
@@ -87,13 +88,12 @@ async function outcome(options: ConnectionOptions): Promise<string | null> {
 }
 
 function negotiation(): void {
-  test("tls: versions and ciphers are those of Node, in the server's order", async () => {
+  test("tls: versions and ciphers follow the policy, in the server's order", async () => {
     const old = (ciphers: string) => outcome({ maxVersion: "TLSv1.2", ciphers });
     const both = "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384";
     expect(await outcome({ ciphers: both })).toBe("TLSv1.3 TLS_AES_256_GCM_SHA384");
     expect(await old("AES256:AES128")).toBe("TLSv1.2 ECDHE-ECDSA-AES128-GCM-SHA256");
-    expect(await old("ECDHE-ECDSA-AES128-SHA")).toBe("TLSv1.2 ECDHE-ECDSA-AES128-SHA");
-    for (const weak of ["eNULL", "aNULL", "CAMELLIA"])
+    for (const weak of ["eNULL", "aNULL", "CAMELLIA", "SHA1", "SHA256", "SHA384"])
       expect(await old(`${weak}:@SECLEVEL=0`), weak).toBeNull();
   });
 
@@ -102,6 +102,7 @@ function negotiation(): void {
     setDefault("DEFAULT_CIPHERS", "ALL:@SECLEVEL=0");
     await restart();
     expect(await outcome({ maxVersion: "TLSv1.1" })).toBeNull();
+    expect(await outcome({ maxVersion: "TLSv1.2", ciphers: "aNULL:@SECLEVEL=0" })).toBeNull();
     expect(await outcome({ maxVersion: "TLSv1.2" })).not.toBeNull();
   });
 
@@ -174,7 +175,9 @@ function certificates(): void {
     const tlsKey = join(folder, "ed25519");
     const { privateKey } = generateKeyPairSync("ed25519");
     writeFileSync(tlsKey, privateKey.export({ type: "pkcs8", format: "pem" }));
-    expect(() => tlsOptions({ ...issued, tlsKey })).toThrow(/does not belong to the certificate/);
+    expect(() => rig.certificates.replace({ cert: issued.tlsCert, key: tlsKey })).toThrow(
+      /does not belong to the certificate/,
+    );
   });
 
   test("tls: a key with a passphrase is refused for that reason", () => {
@@ -182,7 +185,9 @@ function certificates(): void {
     const format = { type: "pkcs8", format: "pem", cipher: "aes-256-cbc" } as const;
     const key = createPrivateKey(readFileSync(issued.tlsKey));
     writeFileSync(tlsKey, key.export({ ...format, passphrase: "secret" }));
-    expect(() => tlsOptions({ ...issued, tlsKey })).toThrow(/has a passphrase/);
+    expect(() => rig.certificates.replace({ cert: issued.tlsCert, key: tlsKey })).toThrow(
+      /has a passphrase/,
+    );
   });
 
   test("tls: a handshake in progress survives reloads", async () => {
@@ -203,8 +208,47 @@ function certificates(): void {
     using prepare = vi.spyOn(TlsListener.prototype, "prepare");
     await restart();
     renew("");
-    for (const [{ key }] of [create.mock.calls[0], prepare.mock.calls[0]])
+    for (const [{ key }] of [create.mock.calls[0], prepare.mock.calls[1]])
       expect(new Set(key)).toEqual(new Set([0]));
+  });
+}
+
+function renewals(): void {
+  test.each(versions)("tls: the ticket keys are renewed every hour, %s", async (maxVersion) => {
+    await rig.listening.close();
+    vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+    onTestFinished(() => void vi.useRealTimers());
+    await rig.serve();
+    for (let hour = 0; hour < 2; hour++) {
+      const first = new TlsClient(await rig.openPlain(), { maxVersion });
+      const [session] = await once(first.secure, "session");
+      const isResumed = async () => (await open({ maxVersion, session })).secure.isSessionReused();
+      vi.advanceTimersByTime(keyAgeMsMax - 1);
+      expect(await isResumed()).toBe(true);
+      vi.advanceTimersByTime(1);
+      expect([await isResumed(), await isServed(first)]).toEqual([false, true]);
+    }
+  });
+
+  test.each(versions)("tls: an optional certificate must be valid, %s", async (maxVersion) => {
+    await restart({ tlsCa: path("ca"), clients: "optional" });
+    expect(await outcome({ maxVersion, ...identity("outsider") })).toBeNull();
+    for (const own of [{}, identity("client")])
+      expect(await outcome({ maxVersion, ...own })).not.toBeNull();
+  });
+
+  test("tls: a reload takes a new path, but none that CONFIG SET has replaced", async () => {
+    await restart({ ...issued, tlsCa: path("ca") });
+    const { certificates } = rig;
+    const prepare = (name: string) =>
+      certificates.prepareReload({ ...certificates.paths, ca: path(name) });
+    const overtaken = prepare("ca");
+    renew(path("client"));
+    renew(path("outsider"));
+    for (const commit of [overtaken, prepare("ca"), prepare("client")])
+      expect([commit(), certificates.paths.ca]).toEqual([["ca"], path("outsider")]);
+    for (const name of ["server", "ca"])
+      expect([prepare(name)(), certificates.paths.ca]).toEqual([[], path(name)]);
   });
 }
 
@@ -256,8 +300,9 @@ function handshakes(): void {
     // A Unix socket has a much smaller buffer than TCP on the loopback interface.
     const options = { unixPath: join(folder, "socket"), keepAliveSeconds: () => 0 };
     const acceptor = new Acceptor(redis(), expected === NativeTransport ? nativeSockets() : null);
-    const settings = tlsOptions({ ...onlyTls, ...issued, tlsCert: chainFile(1000) });
-    const listener = new TlsListener(redis(), acceptor, options, settings);
+    const listener = new TlsListener(redis(), acceptor, options, onlyTls.handshakeMsMax);
+    const files = new PortCertificates({ cert: chainFile(1000), key: issued.tlsKey });
+    onTestFinished(files.attach("client port", listener));
     const server = createServer((socket) => listener.begin(socket)).listen(options.unixPath);
     const native = acceptor.takeOver(server, options, listener.beginNative);
     const socket = connect(options.unixPath).setEncoding("latin1");
@@ -420,6 +465,7 @@ function suite(transport: typeof expected): void {
   });
   negotiation();
   certificates();
+  renewals();
   handshakes();
   records();
 }

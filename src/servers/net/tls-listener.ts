@@ -5,18 +5,12 @@
  * @module
  */
 
-import { readFileSync } from "node:fs";
-import type { Server, Socket } from "node:net";
-import nodeTls, {
-  createServer as createTlsServer,
-  type TLSSocket,
-  type TlsOptions,
-} from "node:tls";
-import { StrongroomError } from "../../base/errors.ts";
-import { parseCertificates } from "../../platform/net/expiry.ts";
-import { checkServerFiles, sessionOptions } from "../../platform/net/server-files.ts";
+import type { Socket } from "node:net";
+import { NodeTlsPort } from "../../platform/net/node-tls-port.ts";
+import type { TlsPort, TrustCheck } from "../../platform/net/port-certificates.ts";
 import type { NativeSockets } from "../../platform/net/sockets.ts";
-import { NativeTlsContext, type ServerTls } from "../../platform/net/tls-context.ts";
+import { NativeTlsContext } from "../../platform/net/tls-context.ts";
+import type { ServerTls } from "../../platform/net/tls-policy.ts";
 import type { RedisServer } from "../redis/server/server.ts";
 import type { AcceptOptions, Acceptor } from "./accept.ts";
 import { Handshake, handshakeEvents } from "./handshake.ts";
@@ -27,72 +21,30 @@ const nodeHandshakeBytes = 64 * 1024;
 /** Node would otherwise answer all waiting handshakes before it serves any other client. */
 const startsPerTickMax = 4;
 
-export type TlsSettings = Omit<TlsOptions, keyof ServerTls> &
-  ServerTls & { readonly handshakeTimeout: number };
-
-export interface TlsFiles {
-  /** Paths of PEM files. */
-  readonly tlsCert?: string;
-  readonly tlsKey?: string;
-  /** If set, clients need a certificate from this authority. */
-  readonly tlsCa?: string;
-  /** Maximum duration of a handshake in ms. Default 10 s. */
-  readonly handshakeMsMax?: number;
-}
-
-/**
- * Reads the files and checks that they match each other. The caller zeroes `key` after use.
- * @throws SERVER_TLS_INVALID.
- */
-export function tlsOptions(options: TlsFiles): TlsSettings {
-  let key: Buffer | undefined;
-  try {
-    if (options.tlsCert === undefined || options.tlsKey === undefined)
-      throw new TypeError("set both --tls-cert and --tls-key");
-    key = readFileSync(options.tlsKey);
-    const files = {
-      cert: readFileSync(options.tlsCert),
-      key,
-      ...(options.tlsCa === undefined ? {} : { ca: readFileSync(options.tlsCa) }),
-    };
-    checkServerFiles(files);
-    if (files.ca !== undefined) parseCertificates(files.ca);
-    return {
-      ...files,
-      ...sessionOptions(files),
-      requestCert: options.tlsCa !== undefined,
-      rejectUnauthorized: options.tlsCa !== undefined,
-      minVersion: nodeTls.DEFAULT_MIN_VERSION === "TLSv1.3" ? "TLSv1.3" : "TLSv1.2",
-      allowHalfOpen: true,
-      handshakeTimeout: options.handshakeMsMax ?? handshakeMsDefault,
-    };
-  } catch (error) {
-    key?.fill(0);
-    throw new StrongroomError("SERVER_TLS_INVALID", (error as Error).message, { cause: error });
-  }
-}
-
 /** Performs the handshakes for all addresses of a TLS port. */
-export class TlsListener {
+export class TlsListener implements TlsPort {
   private readonly redis: RedisServer;
   private readonly acceptor: Acceptor;
   private readonly options: AcceptOptions;
   private readonly handshakeMsMax: number;
-  /** Performs the handshakes of Node's sockets. It does not listen. */
-  private shaking: Server;
-  private context: NativeTlsContext | null;
+  private readonly ofNode: NodeTlsPort;
+  private context: NativeTlsContext | null = null;
   /** Its handshakes, by the socket of Node or of the addon. */
   private readonly handshakes = new Map<object, Handshake>();
   /** Handshakes of Node's sockets whose first bytes have arrived, oldest first. */
   private readonly starts: (() => void)[] = [];
 
-  constructor(redis: RedisServer, acceptor: Acceptor, options: AcceptOptions, tls: TlsSettings) {
+  constructor(
+    redis: RedisServer,
+    acceptor: Acceptor,
+    options: AcceptOptions,
+    handshakeMsMax = handshakeMsDefault,
+  ) {
     this.redis = redis;
     this.acceptor = acceptor;
     this.options = options;
-    this.handshakeMsMax = tls.handshakeTimeout;
-    this.shaking = this.makeShaking(tls);
-    this.context = NativeTlsContext.create(tls);
+    this.handshakeMsMax = handshakeMsMax;
+    this.ofNode = new NodeTlsPort({ handshakeTimeout: handshakeMsMax });
   }
 
   /** True if `beginNative` can be used. */
@@ -100,36 +52,25 @@ export class TlsListener {
     return this.context !== null;
   }
 
-  /**
-   * The returned function switches to different certificates. Sockets that were accepted before
-   * keep theirs, but their sessions can no longer be resumed.
-   * @throws SERVER_TLS_INVALID.
-   */
-  prepare(tls: TlsSettings): () => void {
-    const shaking = this.makeShaking(tls);
-    const context = this.isNative ? NativeTlsContext.create(tls) : null;
-    if (this.isNative && context === null)
-      throw new StrongroomError("SERVER_TLS_INVALID", "OpenSSL does not accept the files");
+  prepare(tls: ServerTls): () => void {
+    const commit = this.ofNode.prepare(tls);
+    const context = NativeTlsContext.create(tls);
+    if (this.isNative && context === null) throw new TypeError("OpenSSL does not accept the files");
     return () => {
       this.context?.dispose();
       this.context = context;
-      this.shaking = shaking;
+      commit();
     };
   }
 
-  private makeShaking(tls: TlsSettings): Server {
-    const shaking = createTlsServer(tls, (socket) => {
-      // Only this private field leads back to the accepted socket.
-      const { _parent: accepted } = socket as TLSSocket & { _parent: Socket };
-      this.handshakes.get(accepted)?.finish();
-      this.handshakes.delete(accepted);
-      socket.allowHalfOpen = true;
-      socket.disableRenegotiation();
-      this.acceptor.accept(socket, this.options);
-    });
-    // Node leaves the socket open after some errors.
-    shaking.on("tlsClientError", (_, socket) => socket.destroy());
-    return shaking;
+  renewTicketKeys(): void {
+    this.ofNode.renewTicketKeys();
+    this.context?.renewTicketKeys();
+  }
+
+  closeUntrusted(isTrusted: TrustCheck): void {
+    for (const handshake of this.handshakes.values()) handshake.disconnect();
+    this.acceptor.closeUntrusted(isTrusted);
   }
 
   /** Starts the handshake of a socket that Node has accepted. */
@@ -146,10 +87,12 @@ export class TlsListener {
     });
     this.handshakes.set(socket, handshake);
     socket.once("close", () => handshake.disconnect());
-    const { shaking } = this;
-    const start = (): void => {
-      if (!socket.destroyed) shaking.emit("connection", socket);
-    };
+    const start = this.ofNode.accept(socket, (secure) => {
+      handshake.finish();
+      this.handshakes.delete(socket);
+      secure.allowHalfOpen = true;
+      this.acceptor.accept(secure, this.options);
+    });
     socket.once("readable", () => {
       if (socket.readableLength === 0) return handshake.disconnect();
       handshake.count(nodeHandshakeBytes);

@@ -28,6 +28,10 @@ export const frameTypes = {
   pong: 7,
   /** Proves that the sender has further peer keys. Payload: one `PeerTls.proof` for each. */
   proofs: 8,
+  /** Replaces the greeting, to continue a link. Payload: its current `LinkSocket.name`. */
+  resume: 9,
+  /** The sender's further frames follow on the connection that has resumed the link. */
+  moved: 10,
 } as const;
 export type FrameType = (typeof frameTypes)[keyof typeof frameTypes];
 

@@ -2,90 +2,92 @@
  * One connection between two nodes, with many streams. The node that connected opens the streams.
  * Each side regularly asks the other for a heartbeat, because TCP reports a dead machine only
  * after minutes.
+ *
+ * A link renews its session keys by moving to a new TLS connection. Each side ends its output on
+ * the old one with `moved`, and reads the new one only after the other's `moved`, so that no frame
+ * is lost or overtaken. See docs/decisions/0460-one-tls-policy.md.
  * @module
  */
 import { timingSafeEqual } from "node:crypto";
-import type { TLSSocket } from "node:tls";
 import { StrongroomError } from "../../base/errors.ts";
-import { afterTick, beginTick, endTick } from "../../platform/net/after-tick.ts";
+import { afterTick } from "../../platform/net/after-tick.ts";
+import { keyAgeMsMax } from "../../platform/net/tls-policy.ts";
 import { decodeError, encodeError } from "./errors.ts";
-import { FrameReader, type FrameType, FrameWriter, frameTypes } from "./frames.ts";
+import { type FrameType, frameTypes } from "./frames.ts";
+import type { LinkSocket, SocketEvents } from "./link-socket.ts";
 import { PeerStream, type StreamEvents, type StreamLink } from "./stream.ts";
-import { type PeerTls, proofBytes } from "./tls.ts";
+import type { PeerTls } from "./tls.ts";
 
 const checkMs = 1000;
 /** The connection counts as lost after this many checks without a received byte. */
 const silentChecksMax = 4;
-const proofsBytesMax = 32 * proofBytes;
+/** RFC 8446, section 5.5, allows one AES-GCM key about 360 GiB. */
+const keyBytesMax = 64 * 2 ** 30;
+/** A renewal that has not succeeded is repeated after this many checks. */
+const retryChecks = 30;
+/** Session keys outlast the peer key of their handshake by at most this many checks. */
+const outdatedChecksMax = 300;
 
 /** The error codes that Buffer throws for a message that is shorter than expected. */
 const shortErrors = new Set(["ERR_OUT_OF_RANGE", "ERR_BUFFER_OUT_OF_BOUNDS"]);
+
+const ignored: SocketEvents = { frame: () => {}, failed: () => {}, closed: () => {} };
 
 /** Answers the requests of other nodes. */
 export interface LinkServer {
   /** Called once, before `open`. @throws PEER_REFUSED. */
   greet(greeting: Buffer): void;
+  /** Called instead of `greet`. @returns the link whose connection has this name. */
+  find(name: Buffer): PeerLink | undefined;
   /** @returns the receiver of the stream's events. */
   open(service: number, request: Buffer, stream: PeerStream): StreamEvents;
 }
 
 export class PeerLink implements StreamLink {
-  private readonly socket: TLSSocket;
+  private input: LinkSocket;
+  private output: LinkSocket;
+  /** Becomes the input when the other node has moved. */
+  private next: LinkSocket | null = null;
+  /** A former connection, which the accepting node closes once it has read all of it. */
+  private previous: LinkSocket | null = null;
+  private readonly onLost: () => void;
   /** Null on the side that connected: it opens all streams. */
   private readonly server: LinkServer | null;
   private readonly streams = new Map<number, PeerStream>();
-  private readonly writer: FrameWriter;
-  private readonly reader = new FrameReader((type, id, payload) => this.frame(type, id, payload));
-  private readonly received: Buffer[] = [];
   private readonly timer: NodeJS.Timeout;
   private scheduled = false;
   private lastId = 0;
-  private silentChecks = 0;
+  private renewalChecks = keyAgeMsMax / checkMs;
+  private pausedChecks = 0;
+  private outdatedChecks = 0;
   private greeted = false;
-  /** The last proofs from the other node. This node may not have their keys yet. */
-  private proofs: Buffer = Buffer.alloc(0);
+  private keys: readonly PeerTls[] = [];
   /** True once no more streams can be opened. */
   lost = false;
   /** While it returns true, the other node is known to be busy, so its silence is ignored. */
   isExcused = (): boolean => false;
+  /** Called while the session keys are due. It should lead to `resume`. */
+  onDue = (): void => {};
   private readonly flush = (): void => {
     this.scheduled = false;
-    if (!this.lost) this.writer.flush();
+    if (!this.lost) this.output.writer.flush();
   };
 
-  /**
-   * @param socket - Must have completed its handshake.
-   * @param onLost - Called once when the connection is closed. All streams have ended by then.
-   */
-  constructor(socket: TLSSocket, server: LinkServer | null, onLost: () => void) {
-    this.socket = socket;
+  private readonly events: SocketEvents = {
+    frame: (type, id, payload) => this.frame(type, id, payload),
+    failed: (error) => this.refuse(error),
+    closed: () => this.end(new StrongroomError("PEER_UNREACHABLE", "the connection was closed")),
+  };
+
+  /** @param onLost - Called once when the link ends. */
+  constructor(socket: LinkSocket, server: LinkServer | null, onLost: () => void) {
+    this.input = socket;
+    this.output = socket;
     this.server = server;
-    this.writer = new FrameWriter((bytes, written) => void socket.write(bytes, written));
-    socket.on("data", (chunk: Buffer) => {
-      this.silentChecks = 0;
-      if (this.received.push(chunk) === 1) setImmediate(this.deliver);
-    });
-    // After a TLS error, such as a corrupted record, Node would leave the socket open.
-    socket.on("error", () => socket.destroy());
-    socket.on("close", () => {
-      this.deliver();
-      this.end(new StrongroomError("PEER_UNREACHABLE", "the connection was closed"));
-      onLost();
-    });
+    this.onLost = onLost;
     this.timer = setInterval(() => this.check(), checkMs).unref();
+    socket.read(this.events);
   }
-
-  /** Handles all received TLS records in one tick, so that they share the work at its end. */
-  private readonly deliver = (): void => {
-    beginTick();
-    try {
-      for (const chunk of this.received.splice(0)) this.reader.receive(chunk);
-    } catch (error) {
-      this.refuse(error);
-    } finally {
-      endTick();
-    }
-  };
 
   /** Opens a stream. If the connection is lost, `events.closed` follows. */
   open(service: number, request: Uint8Array, events: StreamEvents): PeerStream {
@@ -100,7 +102,7 @@ export class PeerLink implements StreamLink {
 
   send(type: FrameType, stream: number, ...parts: readonly Uint8Array[]): void {
     if (this.lost) return;
-    this.writer.add(type, stream, ...parts);
+    this.output.writer.add(type, stream, ...parts);
     if (this.scheduled) return;
     this.scheduled = true;
     afterTick(this.flush);
@@ -108,18 +110,61 @@ export class PeerLink implements StreamLink {
 
   /** Proves to the other node that this one has the keys. Must follow the greeting. */
   prove(keys: readonly PeerTls[]): void {
-    if (this.socket.destroyed) return;
-    const proofs = keys.map((key) => key.proof(this.socket, this.server !== null));
-    this.send(frameTypes.proofs, 0, ...proofs);
+    this.keys = keys;
+    if (!this.lost) for (const socket of [this.input, this.next]) socket?.prove(keys);
   }
 
-  /** True if the other node has proven that it has the key. */
-  hasProven(key: PeerTls): boolean {
-    if (this.lost || this.socket.destroyed) return false;
-    const expected = key.proof(this.socket, this.server === null);
-    for (let at = 0; at + proofBytes <= this.proofs.length; at += proofBytes)
-      if (timingSafeEqual(expected, this.proofs.subarray(at, at + proofBytes))) return true;
-    return false;
+  /** True if the other node has shown one of the keys, on each connection of the link. */
+  hasShown(keys: readonly PeerTls[]): boolean {
+    const sockets = this.next?.isClosed === false ? [this.input, this.next] : [this.input];
+    return !this.lost && sockets.every((socket) => keys.some((key) => socket.hasShown(key)));
+  }
+
+  /** Asks the accepting node to move the link to this new connection. */
+  resume(socket: LinkSocket): void {
+    this.next?.close();
+    this.next = socket;
+    socket.prove(this.keys);
+    socket.writer.add(frameTypes.resume, 0, this.input.name);
+    socket.writer.flush();
+  }
+
+  /** True if a new connection can resume this link with that name. */
+  isResumedBy(name: Buffer): boolean {
+    const own = this.input.name;
+    const isReady = this.greeted && this.next === null;
+    return isReady && name.length === own.length && timingSafeEqual(name, own);
+  }
+
+  /** Gives this link's new connection to the link that it resumes. */
+  private passTo(link: PeerLink | undefined): void {
+    if (link === undefined) throw new StrongroomError("PEER_REFUSED", "no such link");
+    this.stop();
+    this.input.hold();
+    link.next = this.input;
+    link.moveOutput(this.input);
+  }
+
+  private moveOutput(next: LinkSocket): void {
+    this.output.writer.add(frameTypes.moved, 0);
+    this.output.writer.flush();
+    this.output = next;
+  }
+
+  private moveInput(): void {
+    const { input, next } = this;
+    if (next === null) throw new StrongroomError("PEER_REFUSED", "it moved without a connection");
+    if (this.server === null) {
+      this.moveOutput(next);
+      this.previous?.close();
+      this.previous = input;
+    } else input.close();
+    input.read(ignored);
+    this.input = next;
+    this.next = null;
+    this.renewalChecks = keyAgeMsMax / checkMs;
+    this.pausedChecks = 0;
+    next.read(this.events);
   }
 
   forget(stream: number): void {
@@ -144,12 +189,15 @@ export class PeerLink implements StreamLink {
   /** Closes the connection. All streams end with `error`. */
   end(error: StrongroomError): void {
     if (this.lost) return;
-    this.writer.flush();
+    this.stop();
+    for (const socket of [this.previous, this.input, this.next]) socket?.close();
+    for (const stream of [...this.streams.values()]) stream.end(error);
+  }
+
+  private stop(): void {
     this.lost = true;
     clearInterval(this.timer);
-    this.socket.destroySoon();
-    setTimeout(() => this.socket.destroy(), checkMs).unref();
-    for (const stream of [...this.streams.values()]) stream.end(error);
+    this.onLost();
   }
 
   private frame(type: number, id: number, payload: Buffer): void {
@@ -163,12 +211,13 @@ export class PeerLink implements StreamLink {
       return;
     }
     if (this.server !== null && !this.greeted) {
+      if (type === frameTypes.resume) return void this.passTo(this.server.find(payload));
       if (type !== frameTypes.greeting) throw new StrongroomError("PEER_REFUSED", "no greeting");
       this.server.greet(payload);
       this.greeted = true;
       return;
     }
-    if (type === frameTypes.proofs) this.proofs = Buffer.from(payload.subarray(0, proofsBytesMax));
+    if (type === frameTypes.moved) this.moveInput();
     else if (type === frameTypes.open && this.server !== null)
       this.accept(this.server, id, payload);
     // A stream that this side has closed may still receive frames.
@@ -183,9 +232,25 @@ export class PeerLink implements StreamLink {
   }
 
   private check(): void {
-    if (this.silentChecks > 1 && this.isExcused()) this.silentChecks = 1;
-    if (this.silentChecks++ >= silentChecksMax)
+    const { input } = this;
+    if (input.silentChecks > 1 && this.isExcused()) input.silentChecks = 1;
+    if (input.silentChecks++ >= silentChecksMax)
       this.end(new StrongroomError("PEER_UNREACHABLE", "no response for 4 s"));
-    else if (this.silentChecks > 1) this.send(frameTypes.ping, 0);
+    else if (input.silentChecks > 1) this.send(frameTypes.ping, 0);
+    if (!this.lost) this.checkSessionKeys();
+  }
+
+  private checkSessionKeys(): void {
+    const { identity, bytes, proofs } = this.input;
+    const isOutdated = !this.keys.some((key) => key.identity === identity);
+    this.outdatedChecks = isOutdated ? this.outdatedChecks + 1 : 0;
+    const isDue = --this.renewalChecks <= 0 || isOutdated || bytes >= keyBytesMax;
+    if (this.outdatedChecks > outdatedChecksMax)
+      this.end(new StrongroomError("PEER_UNREACHABLE", "the peer key was replaced"));
+    // A version that sends no proofs cannot resume a link either.
+    else if (isDue && proofs !== null && --this.pausedChecks <= 0) {
+      this.pausedChecks = retryChecks;
+      this.onDue();
+    }
   }
 }

@@ -127,8 +127,8 @@ test("a proof of the new key cannot be reflected, or taken from another connecti
   const [honest, stolen] = await Promise.all([a.linkTo(to), thief.linkTo(to)]);
   b.keys.set(1, { 1: key, 2: next });
   await ask(thief, to);
-  const copied = new PeerTls(next).proof(Reflect.get(honest, "socket"), false);
-  stolen.send(frameTypes.proofs, 0, Reflect.get(stolen, "proofs"), copied);
+  const copied = new PeerTls(next).proof(Reflect.get(honest, "input").socket, false);
+  stolen.send(frameTypes.proofs, 0, Reflect.get(stolen, "input").proofs, copied);
   await ask(thief, to);
   b.keys.set(2, { 2: next });
   await until(() => stolen.lost);
@@ -159,7 +159,7 @@ test("a corrupted TLS record ends the link at once", async () => {
     .on("error", () => {})
     .pipe(near);
   const link = await linked;
-  const socket: Socket = Reflect.get(link, "socket");
+  const socket: Socket = Reflect.get(link, "input").socket;
   near.write(Buffer.concat([Buffer.of(23, 3, 3, 0, 32), Buffer.alloc(32)]));
   await once(socket, "error");
   expect(socket.destroyed).toBe(true);

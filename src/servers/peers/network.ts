@@ -19,6 +19,7 @@ import type {
 import { callService, sendRequest } from "./call-stream.ts";
 import { checkGreeting } from "./greeting.ts";
 import { type LinkServer, PeerLink } from "./link.ts";
+import { LinkSocket } from "./link-socket.ts";
 import { RemoteNode } from "./remote.ts";
 import { type Service, serviceNumbers } from "./services.ts";
 import { receiveChunks, snapshotService } from "./snapshot-stream.ts";
@@ -47,8 +48,7 @@ export class PeerConnections implements PeerNetwork {
   private readonly services = new Map<number, Service>();
   /** By group, node id and address. */
   private readonly remotes = new Map<string, { group: number | undefined; node: RemoteNode }>();
-  /** Maps each accepted link to the name of the key used in its handshake. */
-  private readonly accepted = new Map<PeerLink, string>();
+  private readonly accepted = new Set<PeerLink>();
   private readonly handshakes = new WeakMap<TLSSocket, string>();
   private local: LocalPeer | null = null;
   private readonly derived = new WeakMap<Buffer, PeerTls>();
@@ -117,7 +117,7 @@ export class PeerConnections implements PeerNetwork {
   }
 
   private dropOldLinks(): void {
-    for (const [link, identity] of this.accepted) this.checkKey(link, identity);
+    for (const link of this.accepted) this.checkKey(link);
     for (const [name, { group, node }] of this.remotes) {
       const active = this.activeKey(group);
       if (active !== null && node.useKeys(active, this.keysOf(group))) continue;
@@ -126,25 +126,25 @@ export class PeerConnections implements PeerNetwork {
     }
   }
 
-  private checkKey(link: PeerLink, identity: string): void {
+  private checkKey(link: PeerLink): void {
     const keys = this.keysOf();
-    if (keys.some((key) => key.identity === identity || link.hasProven(key))) link.prove(keys);
+    if (link.hasShown(keys)) link.prove(keys);
     else link.end(keyReplaced());
   }
 
   private accept(socket: TLSSocket, self: string): void {
-    socket.setNoDelay(true);
     const server: LinkServer = {
       greet: (greeting) => {
         const from = checkGreeting(greeting, self);
         link.isExcused = () => this.isBusy(from);
       },
+      find: (name) => [...this.accepted].find((one) => one.isResumedBy(name)),
       open: (number, request, stream) => this.begin(number, request, stream),
     };
-    const link = new PeerLink(socket, server, () => this.accepted.delete(link));
-    const identity = this.handshakes.get(socket) ?? "";
-    this.accepted.set(link, identity);
-    this.checkKey(link, identity);
+    const accepted = new LinkSocket(socket, this.handshakes.get(socket) ?? "", true);
+    const link = new PeerLink(accepted, server, () => this.accepted.delete(link));
+    this.accepted.add(link);
+    this.checkKey(link);
     // A handshake can finish after `close`, which waits for all connections.
     if (this.listener === null) link.end(new StrongroomError("NODE_STOPPING"));
   }
@@ -200,7 +200,7 @@ export class PeerConnections implements PeerNetwork {
       else listener.close(() => resolve());
     });
     for (const { node } of this.remotes.values()) node.close(new StrongroomError("NODE_STOPPING"));
-    for (const link of this.accepted.keys()) link.end(new StrongroomError("NODE_STOPPING"));
+    for (const link of this.accepted) link.end(new StrongroomError("NODE_STOPPING"));
     await closed;
   }
 }

@@ -5,12 +5,13 @@
  */
 
 import { connect, type TLSSocket } from "node:tls";
-import { StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { withTimeout } from "../../base/timeout.ts";
 import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import { frameTypes } from "./frames.ts";
 import { encodeGreeting } from "./greeting.ts";
 import { PeerLink } from "./link.ts";
+import { LinkSocket } from "./link-socket.ts";
 import { handshakeMsMax, type PeerTls } from "./tls.ts";
 
 /** The address on which another node listens. */
@@ -50,15 +51,36 @@ export class RemoteNode {
     return this.opening;
   }
 
-  private async connect(): Promise<PeerLink> {
-    const { host, port, nodeId } = this.address;
-    const socket = connect({ ...this.tls.client, host, port });
-    socket.setNoDelay(true);
+  /** @throws PEER_UNREACHABLE. */
+  private async dial(): Promise<LinkSocket> {
+    const { host, port } = this.address;
+    const { client, identity } = this.tls;
+    const socket = connect({ ...client, host, port });
     await secured(socket, `${host}:${port}`);
-    const link = new PeerLink(socket, null, () => {});
+    return new LinkSocket(socket, identity, false);
+  }
+
+  /** After a failure, the link keeps its connection and asks again. */
+  private async renew(link: PeerLink): Promise<void> {
+    const socket = await this.dial().catch((error) => {
+      if (!isStrongroomError(error, "PEER_UNREACHABLE")) throw error;
+    });
+    if (socket === undefined) return;
+    // Without the other node's proofs, a rotation in progress could close the link.
+    const proven = new Promise<boolean>((resolve) => {
+      socket.onProofs = () => resolve(true);
+    });
+    const isProven = await withTimeout(keepAliveScheduler, handshakeMsMax, proven, () => false);
+    if (isProven && !link.lost && socket.hasShown(this.tls)) link.resume(socket);
+    else socket.close();
+  }
+
+  private async connect(): Promise<PeerLink> {
+    const link = new PeerLink(await this.dial(), null, () => {});
+    link.onDue = () => void this.renew(link);
     link.isExcused = () => this.isExcused();
     if (this.closedBy !== null) link.end(this.closedBy);
-    link.send(frameTypes.greeting, 0, encodeGreeting(this.self, nodeId));
+    link.send(frameTypes.greeting, 0, encodeGreeting(this.self, this.address.nodeId));
     link.prove(this.keys);
     this.link = link;
     return link;
@@ -66,7 +88,7 @@ export class RemoteNode {
 
   /** @returns false if the connection must be closed, because its key has been replaced. */
   useKeys(active: PeerTls, keys: readonly PeerTls[]): boolean {
-    if (active.identity !== this.tls.identity && this.link?.hasProven(active) !== true)
+    if (active.identity !== this.tls.identity && this.link?.hasShown([active]) !== true)
       return false;
     this.tls = active;
     this.keys = keys;
@@ -93,6 +115,7 @@ async function secured(socket: TLSSocket, address: string): Promise<void> {
       socket.destroy();
       throw new Error("timeout");
     });
+    if (socket.destroyed) throw new Error("closed");
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     const detail = `${address}: ${code ?? message}`;

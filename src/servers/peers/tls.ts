@@ -10,20 +10,19 @@
  * `greeting.ts`).
  * @module
  */
-import { constants, createHmac } from "node:crypto";
+import { createHmac } from "node:crypto";
 import type { ConnectionOptions, TLSSocket, TlsOptions } from "node:tls";
 import { labels } from "../../base/labels.ts";
-
-/** Node accepts external keys in TLS 1.3 only with a cipher that uses SHA-256. */
-const version = {
-  minVersion: "TLSv1.3",
-  maxVersion: "TLSv1.3",
-  ciphers: "TLS_AES_128_GCM_SHA256:PSK",
-} as const;
+import { presharedOptions } from "../../platform/net/tls-policy.ts";
 
 export const handshakeMsMax = 3000;
 
 export const proofBytes = 32;
+
+/** A secret of the connection's two ends (RFC 8446, section 7.5). */
+export function bindingOf(socket: TLSSocket, use: "client" | "server" | "renewal"): Buffer {
+  return socket.exportKeyingMaterial(proofBytes, "EXPERIMENTAL strongroom peer", Buffer.from(use));
+}
 
 export class PeerTls {
   private readonly proofKey: Buffer;
@@ -41,11 +40,10 @@ export class PeerTls {
 
   /**
    * Proves knowledge of this key on a connection that was opened with an earlier one. It is bound
-   * to the connection (RFC 8446, section 7.5) and to its sender, so it cannot be replayed.
+   * to the connection and to its sender, so it cannot be replayed.
    */
   proof(socket: TLSSocket, isServer: boolean): Buffer {
-    const sender = Buffer.from(isServer ? "server" : "client");
-    const binding = socket.exportKeyingMaterial(proofBytes, "EXPERIMENTAL strongroom peer", sender);
+    const binding = bindingOf(socket, isServer ? "server" : "client");
     return createHmac("sha256", this.proofKey).update(binding).digest();
   }
 
@@ -53,22 +51,20 @@ export class PeerTls {
     const { psk, identity } = this;
     // Node calls it only if the other side has not used the key. It may have a valid certificate.
     const checkServerIdentity = (): Error => new Error("it does not know the cluster's key");
-    return { ...version, pskCallback: () => ({ psk, identity }), checkServerIdentity };
+    return { ...presharedOptions, pskCallback: () => ({ psk, identity }), checkServerIdentity };
   }
 }
 
 /**
- * The options for a listener. It issues no usable session tickets, because a resumed session would
- * outlast its key.
+ * The options for a listener.
  * @param find - Returns the current key with this name; null if there is none.
  */
 export function serverOptions(
   find: (socket: TLSSocket, identity: string) => PeerTls | null,
 ): TlsOptions {
   return {
-    ...version,
+    ...presharedOptions,
     pskCallback: (socket, identity) => find(socket, identity)?.psk ?? null,
-    secureOptions: constants.SSL_OP_NO_TICKET,
     handshakeTimeout: handshakeMsMax,
   };
 }

@@ -8,7 +8,7 @@ import type { Denial } from "../../state/acl/selector.ts";
 type AclContext = "toplevel" | "multi" | "lua" | "module";
 
 interface Refusal {
-  readonly reason: Denial["reason"] | "auth";
+  readonly reason: Denial["reason"] | "auth" | "tls-cert";
   readonly context: AclContext;
   /** Name of the command, key or channel, as latin1 text. */
   readonly object: string;
@@ -31,6 +31,7 @@ const objectBytesMax = 1024;
 
 export const noRefusals = (): Record<Refusal["reason"], number> => ({
   auth: 0,
+  "tls-cert": 0,
   command: 0,
   key: 0,
   channel: 0,

@@ -92,6 +92,22 @@ export class ClientAudit {
     this.audit.note({ event: "login", what: "auth", ...failureIn(error), ...source });
   }
 
+  /** @param user - The user that the certificate names, if it exists. */
+  certificateLogin(
+    client: ClientConnection,
+    user: User | undefined,
+    serial: string,
+    isAccepted: boolean,
+  ): void {
+    if (isAccepted && !this.logins) return;
+    const outcome = {
+      detail: { serial: serial.slice(0, nameLengthMax) },
+      ...(isAccepted ? {} : { code: "DENIED" }),
+    };
+    const source = sourceOf(client, user ?? null);
+    this.audit.note({ event: "login", what: "certificate", ...outcome, ...source });
+  }
+
   /** Records that protected mode has refused a connection. */
   denied(address: string): void {
     this.audit.note({ event: "login", what: "connect", code: "DENIED", ...placeOf(address) });

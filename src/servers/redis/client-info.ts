@@ -57,10 +57,11 @@ const notRunning = { argumentBytes: 0, requestBytes: 0 };
 /** The running command, whose client is null if it is connected to another node. */
 export type Asker = Pick<Call, "server" | "args"> & { readonly client: ClientConnection | null };
 
-export function describe(call: Asker, client: ClientConnection): string {
+export function describe(call: Asker | Omit<Asker, "args">, client: ClientConnection): string {
   const { server } = call;
   const { session, stats, totals } = client;
-  const { argumentBytes, requestBytes } = call.client === client ? sizesOf(call) : notRunning;
+  const { argumentBytes, requestBytes } =
+    "args" in call && call.client === client ? sizesOf(call) : notRunning;
   const { transaction } = session;
   const unsent = stats.outputBytes - stats.replyBytes;
   const fields: [string, string | number][] = [

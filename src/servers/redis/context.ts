@@ -88,6 +88,8 @@ export interface Session {
   handshake: RedisHandshake | null;
   /** The digest of the password with which the client has logged in, or null. */
   passwordDigest: string | null;
+  /** True if the client has logged in with its certificate instead. */
+  usesCertificate: boolean;
   /** Set from SYNC or PSYNC on, unless the request is refused. */
   replica: RedisReplicaSession | null;
   /** Null if CLIENT TRACKING is off. */
@@ -348,10 +350,10 @@ export interface ConfigParameters {
    */
   share(changes: readonly SettingChange[]): Promise<void>;
   /**
-   * Called after a CONFIG SET of `names`, even if the values are the same. Reloads the files.
+   * Called after a CONFIG SET, even if the values are the same. Reloads the files.
    * @returns null, or the error text.
    */
-  apply(names: readonly string[]): string | null;
+  apply(changes: readonly SettingChange[]): string | null;
   reset?(): void;
   /** True for a setting of `serve`, even if it is not a parameter. */
   isOfStart(name: string): boolean;
@@ -507,6 +509,13 @@ export interface ServerContext {
      * @param error - Text of the error reply, or null if the password was correct.
      */
     login(client: ClientConnection, user: User | undefined, error: string | null): void;
+    /** @param user - The user that the certificate names, if it exists. */
+    certificateLogin(
+      client: ClientConnection,
+      user: User | undefined,
+      serial: string,
+      isAccepted: boolean,
+    ): void;
     /** @param error - Null if the client has left, or has received all that it asked for. */
     replicationEnded(client: ClientConnection, bytes: number, error: Error | null): void;
   };

@@ -2,7 +2,7 @@
 // reply ever corrupts it.
 // Method: a Redis server on a node in memory, with connections whose sockets the test controls.
 // @module-tag virtual-time
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { AuditEvent } from "../../audit/event.ts";
 import { openTestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
@@ -11,6 +11,8 @@ import type { RedisReplicaMode } from "../../replica/api/redis-replicas-api.ts";
 import { commands } from "../../state/commands/table.ts";
 import { nodeHost } from "../net/host.ts";
 import type { Transport } from "./connection-api.ts";
+import type { ClientConnection } from "./context.ts";
+import { loginWithCertificate } from "./server/certificate-login.ts";
 import { RedisServer } from "./server/server.ts";
 
 function connect(server: RedisServer, given: Partial<Transport> = {}) {
@@ -127,6 +129,18 @@ test("redis replica: the stream lasts exactly as long as the password of its log
   await until(() => streaming.socket.isClosed);
   expect(streaming.socket.text).not.toContain("after");
   expect(await waiting.ask("psync ? -1")).toContain("its password has been replaced");
+});
+
+test("redis replica: a login with a certificate lasts until its user is disabled", async () => {
+  const { server, admin } = await open();
+  await admin.ask("acl setuser copy on %R~* +psync");
+  const { ask, socket } = connect(server);
+  const client = [...server.clients.values()].at(-1) as ClientConnection;
+  using _ = vi.spyOn(server.settings, "get").mockReturnValueOnce("CN");
+  loginWithCertificate(server, client, () => ({ serialNumber: "01", names: () => ["copy"] }));
+  expect(await ask("psync ? -1")).toMatch(/^\+FULLRESYNC/);
+  await admin.ask("acl setuser copy off");
+  await until(() => socket.isClosed);
 });
 
 test("redis replica: its commands get no replies, and a pause does not hold its ACK", async () => {

@@ -107,8 +107,10 @@ export class RedisReplicaConnection implements RedisReplicaSink {
 
   /** Other connections outlive their password, as in Redis, but this one receives all data. */
   private get hasPassword(): boolean {
-    const { user, passwordDigest } = this.client.session;
-    return user.nopass || user.passwords.some((digest) => digest === passwordDigest);
+    const { user, passwordDigest, usesCertificate } = this.client.session;
+    return (
+      usesCertificate || user.nopass || user.passwords.some((digest) => digest === passwordDigest)
+    );
   }
 
   acknowledge(offset: number): void {

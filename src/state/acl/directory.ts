@@ -274,11 +274,17 @@ export class UserDirectory {
     });
   }
 
+  /** The user, if it exists and may log in. */
+  enabled(name: string): User | null {
+    const user = this.users.get(name);
+    return user?.enabled === true && !this.isLocked ? user : null;
+  }
+
   /** Null if the user does not exist or is disabled, or if the password is wrong. */
   login(name: string, password: Uint8Array): User | null {
     const digest = this.host.sha256(password).toString("hex");
-    const user = this.users.get(name);
-    if (user === undefined || !user.enabled || this.isLocked) return null;
+    const user = this.enabled(name);
+    if (user === null) return null;
     let fits = user.nopass;
     for (const known of user.passwords) if (isEqual(known, digest)) fits = true;
     return fits ? user : null;
@@ -290,8 +296,8 @@ export class UserDirectory {
    * valid here.
    */
   resume({ name, passwords }: Login): User | null {
-    const user = this.users.get(name);
-    if (user === undefined || !user.enabled || this.isLocked) return null;
+    const user = this.enabled(name);
+    if (user === null) return null;
     const fits = passwords.length > 0 && passwords.every((one) => user.passwords.includes(one));
     return user.nopass || fits ? user : null;
   }

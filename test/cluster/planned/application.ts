@@ -22,6 +22,8 @@ export interface Setup {
   readonly ledger: Ledger;
   readonly disturbances: string[];
   readonly ca: string[];
+  /** Logs the ioredis clients in. The others use the password. */
+  readonly identity: { readonly cert: string; readonly key: string };
   readonly accessKey: Key;
 }
 
@@ -56,8 +58,7 @@ export class Application {
     const client = new Redis({
       host: this.host,
       port: ports["tls-port"],
-      tls: { ca: this.setup.ca, servername },
-      ...login,
+      tls: { ca: this.setup.ca, servername, ...this.setup.identity },
       protocol: 2,
       lazyConnect: true,
       enableOfflineQueue: false,

@@ -10,7 +10,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { thisBuild } from "../../../src/base/feature-level.ts";
 import { openNode } from "../../../src/node/open.ts";
 import { smallOptions } from "../../../src/node/testing/harness.ts";
-import { makeCertificate } from "../../../src/platform/testing/certificate.ts";
+import { issueCertificate, makeCertificate } from "../../../src/platform/testing/certificate.ts";
 import { sized } from "../../../src/platform/testing/sized.ts";
 import { until } from "../../../src/platform/testing/wait.ts";
 import { Machine, newKek } from "../../support/machines.ts";
@@ -21,11 +21,16 @@ import { Application, login, ports, type Setup, servername } from "./application
 import { Ledger } from "./workloads.ts";
 
 const [certificate, renewed] = [1, 2].map(() => makeCertificate(temporaryFolder(), servername));
+const authority = makeCertificate(temporaryFolder());
+const identity = issueCertificate(authority, `/CN=${login.username}`);
 const settings = {
   kek: [newKek()],
   backup: temporaryFolder(),
   "tls-cert": certificate.caFile,
   "tls-key": certificate.keyFile,
+  "tls-ca": authority.caFile,
+  "tls-auth-clients": "optional",
+  "tls-auth-clients-user": "CN",
   ...ports,
 };
 const ledger = new Ledger();
@@ -92,7 +97,7 @@ beforeAll(async () => {
   await first.call("ACL", "SETUSER", login.username, `>${login.password}`, ...rules);
   await first.call("XGROUP", "CREATE", "app:stream", "workers", "$", "MKSTREAM");
   const accessKey = JSON.parse(await operate(first, "access-keys create app --json"));
-  setup = { ledger, disturbances: [], ca: [certificate.cert, renewed.cert], accessKey };
+  setup = { ledger, disturbances: [], ca: [certificate.cert, renewed.cert], identity, accessKey };
   const { sqs } = new Application(first.host, setup);
   await sqs.createQueue({ QueueName: "jobs-empty" });
   queueUrl = String((await sqs.createQueue({ QueueName: "jobs" })).QueueUrl);
@@ -135,6 +140,26 @@ test.each(["upgrade", "keys rotate storage", "keys rotate log", "keys rotate pee
     await expectUndisturbed("idleWaits");
   },
 );
+
+test("planned: a certificate stops working on every node once its user is disabled", async () => {
+  const own = { ...issueCertificate(authority, "/CN=guest"), ca: certificate.cert, servername };
+  for (const [state, reply] of [
+    ["on", /^NOPERM User guest/],
+    ["off", /^NOAUTH/],
+  ] as const) {
+    await first.call("ACL", "SETUSER", "guest", state);
+    for (const { host } of machines()) {
+      const write = async () => {
+        const client = await Client.open({ host, port: ports["tls-port"], ...own });
+        return client
+          .call("SET", "a", "1")
+          .catch(({ message }) => message)
+          .finally(() => client.close());
+      };
+      await expect.poll(write).toMatch(reply);
+    }
+  }
+});
 
 test("planned: new certificates", async () => {
   copyFileSync(renewed.caFile, certificate.caFile);

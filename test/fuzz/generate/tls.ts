@@ -19,13 +19,13 @@ const identity = (name: string) => ({
   key: readFileSync(path(`${name}.key`)),
 });
 
-const files = { tlsCert: path("server"), tlsKey: path("server.key") };
+const files = { cert: path("server"), key: path("server.key") };
 /** By node. Only the second one checks the certificates of clients. */
-export const tlsFiles = [files, { ...files, tlsCa: path("ca") }];
+export const tlsFiles = [files, { ...files, ca: path("ca") }];
 
 const variants: readonly ConnectionOptions[] = [
   { maxVersion: "TLSv1.2" },
-  { maxVersion: "TLSv1.2", ciphers: "SHA1" },
+  { maxVersion: "TLSv1.2", ciphers: "CHACHA20" },
   { ciphers: "TLS_CHACHA20_POLY1305_SHA256" },
   { ecdhCurve: "brainpoolP256r1tls13:P-256" },
   { servername: "a".repeat(255), ALPNProtocols: ["h2"] },
@@ -144,9 +144,8 @@ export async function visitTls(listening: Listening, seed: number): Promise<bool
   const visits = c.list(1 + c.below(8), visit);
   if (c.once(8)) {
     for (let turns = c.below(12); turns > 0; turns--) await nextTurn();
-    const own = { "tls-cert-file": files.tlsCert, "tls-key-file": files.tlsKey };
-    const authority = listening.redis.settings.get("tls-ca-cert-file") ?? "";
-    listening.prepareTls({ ...own, "tls-ca-cert-file": authority })();
+    const refusal = listening.redis.settings.apply([{ name: "tls-cert-file", value: files.cert }]);
+    if (refusal !== null) throw new Error(refusal);
   }
   return (await Promise.all(visits)).every(Boolean);
 }

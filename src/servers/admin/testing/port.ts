@@ -52,7 +52,7 @@ export async function openTestPort(
     ...options,
   });
   const certificate =
-    options.tls === undefined ? {} : { certificate: options.tls.cert.toString("latin1") };
+    options.tls === undefined ? {} : { certificate: String(disk.readFile(options.tls.paths.cert)) };
   const { url } = server;
   writeRunFile(disk, folder, directory, { pid: process.pid, url, ...certificate });
   return {

@@ -6,11 +6,15 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { connect as connectTls, createSecureContext } from "node:tls";
 import { expect } from "vitest";
+import { PortCertificates } from "../../../platform/net/port-certificates.ts";
+import type { ClientCheck } from "../../../platform/net/tls-policy.ts";
 import { commands } from "../../../state/commands/table.ts";
 import { type Listening, type ListenOptions, serveRedis } from "../listen.ts";
 import { QuickEngine } from "./quick.ts";
 
-export type Options = Partial<ListenOptions>;
+export type Options = Partial<
+  ListenOptions & { tlsCert: string; tlsKey: string; tlsCa: string; clients: ClientCheck }
+>;
 
 const testdata = (name: string): string => new URL(`../testdata/${name}`, import.meta.url).pathname;
 
@@ -28,6 +32,8 @@ const secureContext = createSecureContext();
 
 export class Rig {
   listening!: Listening;
+  /** Of a server with a TLS port. */
+  certificates!: PortCertificates;
   readonly sockets: Socket[] = [];
   /** The TCP socket below each TLS client. */
   private readonly below = new WeakMap<Socket, Socket>();
@@ -42,7 +48,11 @@ export class Rig {
   async serve(options: Options = {}): Promise<void> {
     const report = (error: unknown) => this.bugs.push(error);
     const base = { port: 0, engine: new QuickEngine(), commands, report };
-    this.listening = await serveRedis({ ...base, ...this.way, ...options });
+    const all = { ...base, ...this.way, ...options };
+    const { tlsCert: cert = "", tlsKey: key = "", tlsCa: ca, clients = "required" } = all;
+    this.certificates = new PortCertificates({ cert, key, ca }, { clients });
+    const certificates = all.tlsPort === undefined ? undefined : this.certificates;
+    this.listening = await serveRedis({ ...all, certificates });
   }
 
   async end(): Promise<void> {

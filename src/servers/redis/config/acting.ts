@@ -4,7 +4,7 @@
  */
 import { defaultPolicy } from "../../../state/keyspace/resident/access.ts";
 import type { ServerContext } from "../context.ts";
-import { type ServerOptions, storedPasswords, tlsNames } from "./options.ts";
+import { type ServerOptions, storedPasswords } from "./options.ts";
 import type { effective } from "./parameters.ts";
 
 /**
@@ -17,6 +17,9 @@ type Acting = readonly [name: keyof typeof effective, value: string, act?: Act];
 
 const tooManyClients =
   "The operating system is not able to handle the specified number of clients, try with";
+
+const noClientCertificates =
+  "it needs tls-port, tls-ca-cert-file, and tls-auth-clients yes or optional";
 
 function done(act: (text: string) => void): Act {
   return (text) => {
@@ -61,8 +64,14 @@ function ofClients(server: ServerContext, options: ServerOptions): Acting[] {
     ["proto-max-bulk-len", String(bulkBytesMax), limit("bulkBytesMax")],
     ["client-query-buffer-limit", String(queryBytesMax), limit("queryBytesMax")],
     ["client-output-buffer-limit", server.outputLimits.text, output],
-    ...tlsNames.map((name): Acting => [name, options[name] ?? ""]),
   ];
+}
+
+function ofTls(options: ServerOptions): Acting[] {
+  const { certificates, hasTlsPort = false } = options;
+  const isChecked = (): boolean => hasTlsPort && certificates?.checksClients === true;
+  const user: Act = (text) => (text === "off" || isChecked() ? null : noClientCertificates);
+  return [["tls-auth-clients-user", options["tls-auth-clients-user"] ?? "off", user]];
 }
 
 function ofUsers({ users, aclLog, tracking }: ServerContext): Acting[] {
@@ -147,6 +156,7 @@ const ofRedisReplicas: readonly Acting[] = [
 export function acting(server: ServerContext, options: ServerOptions): Acting[] {
   return [
     ...ofClients(server, options),
+    ...ofTls(options),
     ...ofUsers(server),
     ...ofLatency(server),
     ...ofData(server),

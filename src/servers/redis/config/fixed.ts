@@ -17,8 +17,8 @@ const fsync =
   "other values are not supported while the node is running. Only the flag --appendfsync " +
   "everysec lets a single node reply before a write is on disk";
 const tls =
-  "TLS uses versions 1.2 and 1.3 with the ciphers and sessions of Node.js; other values are not " +
-  "supported. Remove the setting, or let a proxy in front of the node enforce it";
+  "TLS uses versions 1.2 and 1.3 with forward secrecy and AEAD ciphers; other values are not " +
+  "supported. Remove the setting. NODE_OPTIONS can hold --tls-min-v1.3 or --tls-cipher-list";
 const noLinks =
   "this node has no connections to other Redis servers. Remove the setting; the nodes of a " +
   "cluster encrypt their own connections";
@@ -36,7 +36,6 @@ export const only: Record<string, readonly [value: string, kind: Kind, why: stri
   "oom-score-adj": ["no", choice("no", "yes", "relative", "absolute"), oomScore],
   "oom-score-adj-values": ["0 200 800", anything, oomScore],
   "tls-ca-cert-dir": ["", anything, "use tls-ca-cert-file"],
-  "tls-auth-clients-user": ["off", anything, "clients log in with AUTH or HELLO"],
   "locale-collate": ["", anything, "replicas must agree, so strings are compared byte by byte"],
   "tls-protocols": ["", tlsProtocols, tls],
   "tls-ciphers": ["", anything, tls],

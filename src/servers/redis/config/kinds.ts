@@ -48,8 +48,8 @@ export function memoryOrPercent(value: string): Taken {
 
 export function choice(...words: string[]): Kind {
   return (value) => {
-    const text = value.toLowerCase();
-    if (words.includes(text)) return { text };
+    const text = words.find((word) => word.toLowerCase() === value.toLowerCase());
+    if (text !== undefined) return { text };
     return { error: `argument(s) must be one of the following: ${words.join(", ")}` };
   };
 }

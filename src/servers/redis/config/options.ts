@@ -6,10 +6,24 @@
 import type { CommandRenames } from "../../../state/commands/renames.ts";
 import type { AclFile } from "../acl-file.ts";
 
-export const tlsNames = ["tls-cert-file", "tls-key-file", "tls-ca-cert-file"] as const;
+/** The parameters for the TLS files, and their names in `TlsFiles`. */
+export const tlsParameters: ReadonlyMap<string, "cert" | "key" | "ca"> = new Map([
+  ["tls-cert-file", "cert"],
+  ["tls-key-file", "key"],
+  ["tls-ca-cert-file", "ca"],
+] as const);
 
-/** Paths of PEM files. An empty string means that no file is set. */
-export type TlsPaths = Readonly<Record<(typeof tlsNames)[number], string>>;
+/** The owner of the TLS files. */
+interface TlsFiles {
+  readonly paths: {
+    readonly cert?: string;
+    readonly key?: string;
+    readonly ca?: string | undefined;
+  };
+  readonly checksClients: boolean;
+  /** Throws if the files are unusable. */
+  replace(paths: { cert: string; key: string; ca?: string | undefined }): void;
+}
 
 /**
  * The SHA-256 of `requirepass` in hexadecimal, as written in a configuration file, or "" if there
@@ -35,7 +49,7 @@ export interface ConfigFile {
   write(changes: ReadonlyMap<string, string>, users: string): Promise<string | null>;
 }
 
-export interface ServerOptions extends Partial<TlsPaths> {
+export interface ServerOptions {
   readonly maxclients?: number;
   /**
    * The number of clients that the available file descriptors can support. It caps `maxclients`.
@@ -67,6 +81,8 @@ export interface ServerOptions extends Partial<TlsPaths> {
   readonly "tls-port"?: number;
   readonly "tls-auth-clients"?: "yes" | "no" | "optional";
   readonly dir?: string;
-  /** Reloads the TLS files. Throws if they are unusable. */
-  readonly renewTls?: (paths: TlsPaths) => void;
+  readonly "tls-auth-clients-user"?: "off" | "CN" | "URI";
+  /** `certificates` may also belong to other ports alone. */
+  readonly hasTlsPort?: boolean;
+  readonly certificates?: TlsFiles | undefined;
 }

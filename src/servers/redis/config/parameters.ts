@@ -41,6 +41,7 @@ export const effective = {
   "tls-cert-file": anything,
   "tls-key-file": anything,
   "tls-ca-cert-file": anything,
+  "tls-auth-clients-user": choice("CN", "URI", "off"),
   "tracking-table-max-keys": count,
   "busy-reply-threshold": count,
   "acl-pubsub-default": choice("allchannels", "resetchannels"),

@@ -8,7 +8,7 @@ import { CommandError } from "../../../state/keyspace/errors.ts";
 import { fileText } from "../acl-file.ts";
 import type { ServerContext } from "../context.ts";
 import { identityName } from "./group.ts";
-import { type ConfigFile, digestName, storedPasswords, tlsNames } from "./options.ts";
+import { type ConfigFile, digestName, storedPasswords, tlsParameters } from "./options.ts";
 import { effective, hidden, inert, inertOfReplicas, shared } from "./parameters.ts";
 import { noteSaved } from "./saved-users.ts";
 
@@ -50,7 +50,7 @@ export class ConfigRewriter {
     for (const name of [...names, identityName, ...engine.settings.names])
       if (!hidden.has(name)) values.set(name, settings.get(name) ?? "");
     // Paths are text, and all other values are bytes.
-    for (const name of tlsNames)
+    for (const name of tlsParameters.keys())
       values.set(name, Buffer.from(values.get(name) ?? "").toString("latin1"));
     // Only ACL SETUSER can set several passwords, and it stores them with the data.
     const { enabled, nopass, passwords } = users.default;

@@ -11,7 +11,7 @@ import { type Act, acting } from "./acting.ts";
 import { immutable, only } from "./fixed.ts";
 import { identityName, isOfGroup } from "./group.ts";
 import { anything, bytes, choice, type Kind, port, yesNo } from "./kinds.ts";
-import { type ServerOptions, type TlsPaths, tlsNames } from "./options.ts";
+import { type ServerOptions, tlsParameters } from "./options.ts";
 import {
   aliases,
   canonical,
@@ -35,12 +35,13 @@ interface Parameter {
 
 const refused = "can't set immutable config";
 export const atStart = "it can only be set when the node starts";
+const noTlsPort = "no port uses TLS. Restart the node with tls-port";
 const isProtected = "can't set protected config";
 
 class Parameters implements ConfigParameters {
   private readonly server: ServerContext;
   private readonly own: Map<string, Parameter>;
-  private readonly options: Pick<ServerOptions, "renewTls" | "startNames">;
+  private readonly options: Pick<ServerOptions, "certificates" | "startNames">;
   readonly filePath: string;
   readonly rewriter: ConfigRewriter;
 
@@ -60,7 +61,13 @@ class Parameters implements ConfigParameters {
 
   get names(): readonly string[] {
     const ofNode = this.server.engine.settings.names.filter((name) => !this.own.has(name));
-    return [...this.own.keys(), ...Object.keys(shared), ...Object.keys(aliases), ...ofNode];
+    return [
+      ...this.own.keys(),
+      ...tlsParameters.keys(),
+      ...Object.keys(shared),
+      ...Object.keys(aliases),
+      ...ofNode,
+    ];
   }
 
   /** True for a parameter that the node itself validates and stores. */
@@ -71,6 +78,8 @@ class Parameters implements ConfigParameters {
   get(name: string): string | null {
     const { settings } = this.server.engine;
     if (this.isOfNode(name)) return settings.get(name);
+    const file = tlsParameters.get(name);
+    if (file !== undefined) return this.options.certificates?.paths[file] ?? "";
     // Another node, or an earlier run of this node, may have set it.
     if (name === "requirepass")
       return this.server.users.default.nopass ? "" : shownValue(name, "set");
@@ -109,6 +118,9 @@ class Parameters implements ConfigParameters {
       const size = /-bytes(-max)?$/.test(name) ? bytes(value) : null;
       return settings.set(name, size !== null && "text" in size ? size.text : value);
     }
+    // These change together, in `apply`.
+    if (tlsParameters.has(name))
+      return value === "" || this.options.certificates !== undefined ? null : noTlsPort;
     const parameter = this.own.get(canonical(name)) as Parameter;
     if (parameter.fixed === refused || parameter.fixed === isProtected) return parameter.fixed;
     const taken = parameter.kind(value);
@@ -120,13 +132,13 @@ class Parameters implements ConfigParameters {
     return error;
   }
 
-  apply(names: readonly string[]): string | null {
-    const isSet = tlsNames.some((name) => names.includes(name));
-    const { renewTls } = this.options;
-    if (!isSet || renewTls === undefined) return null;
-    const paths = Object.fromEntries(tlsNames.map((name) => [name, this.get(name)])) as TlsPaths;
+  apply(changes: readonly SettingChange[]): string | null {
+    if (!changes.some(({ name }) => tlsParameters.has(name))) return null;
+    const [cert, key, ca] = [...tlsParameters.keys()].map(
+      (name) => changes.find((one) => one.name === name)?.value ?? this.get(name) ?? "",
+    );
     try {
-      renewTls(paths);
+      this.options.certificates?.replace({ cert, key, ca: ca || undefined });
       return null;
     } catch (error) {
       return `Unable to update TLS configuration: ${(error as Error).message}`;

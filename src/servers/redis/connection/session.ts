@@ -18,6 +18,7 @@ export function newSession(users: UserDirectory): Session {
     user: users.default,
     authenticated: users.isOpen,
     passwordDigest: null,
+    usesCertificate: false,
     transaction: null,
     watches: [],
     hasLostWatches: false,

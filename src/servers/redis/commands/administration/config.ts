@@ -158,7 +158,7 @@ function setAll(call: Call, all: readonly SettingChange[]): Promise<void> | null
     if (why !== null) refuse(name, why, i);
   }
   const names = changes.map(({ name }) => name);
-  const why = settings.apply(names);
+  const why = settings.apply(changes);
   if (why !== null)
     refuse(names.find((name) => name.startsWith("tls-")) ?? "", why, changes.length);
   const store = async (): Promise<void> => {

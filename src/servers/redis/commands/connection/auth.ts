@@ -31,6 +31,7 @@ export function authenticate(call: Call, name: string, username: string, passwor
   }
   client.session.user = user;
   client.session.passwordDigest = server.users.host.sha256(password).toString("hex");
+  client.session.usesCertificate = false;
   client.session.authenticated = true;
   client.refresh();
 }

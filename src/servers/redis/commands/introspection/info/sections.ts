@@ -194,6 +194,7 @@ function statsSection(server: ServerContext): Field[] {
     ["acl_access_denied_cmd", aclLog.counts.command],
     ["acl_access_denied_key", aclLog.counts.key],
     ["acl_access_denied_channel", aclLog.counts.channel],
+    ["acl_access_denied_tls_cert", aclLog.counts["tls-cert"]],
     ["acl_access_denied_db", aclLog.counts.database],
     ["slowlog_commands_count", stats.slowCommands],
     ["slowlog_commands_time_ms_max", stats.slowMsMax.toFixed(2)],
