@@ -63,7 +63,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
   readonly transport: Transport;
   readonly totals = { commands: 0, reads: 0, inputBytes: 0, outputBytes: 0 };
   private isRevoked = false;
-  /** Once the node is stopping, further input is discarded. `discarding` means that some arrived. */
+  /** A stopping node discards further input. `discarding` means that some has arrived. */
   private stopPhase: "none" | "finishing" | "discarding" | "half-closed" = "none";
   /** True while a blocking command is on its way from one leader to the next. */
   private isRepeating = false;
