@@ -173,7 +173,7 @@ groups:
           severity: critical
         annotations:
           summary: 'A KEK is lost: its key file was deleted or replaced, or the KMS refuses it'
-          description: 'Do not stop the node. Restore the key, or add another KEK: `strongroom keys rewrap --add`'
+          description: 'Do not stop the node. Restore the key, or add another KEK: `strongroom keys rewrap --add SPEC`'
       - alert: StrongroomErasureBlocked
         expr: 'strongroom_erasure_blocked > 0'
         for: 15m
@@ -318,7 +318,7 @@ groups:
           severity: warning
         annotations:
           summary: 'A key has few writes left before the node must rotate it'
-          description: 'Run `strongroom keys rotate`'
+          description: 'Run `strongroom keys rotate PURPOSE`'
       - alert: StrongroomRewriteStalled
         expr: 'strongroom_encryption_rewrite_running == 1 and rate(strongroom_encryption_rewrite_done_bytes[30m]) == 0'
         for: 30m

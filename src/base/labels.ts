@@ -22,6 +22,7 @@ export const labels = {
   scratchFile: "strongroom/1/scratch/",
   peerLink: "strongroom/1/peer/",
   etcdAuthority: "strongroom/1/member/authority",
+  etcdAuthorityId: "strongroom/1/member/id",
   memberFile: "strongroom/1/member/file\0",
   vacancy: "strongroom/1/member/vacancy/",
   succession: "strongroom/1/member/",

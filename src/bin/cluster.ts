@@ -86,7 +86,7 @@ export async function clusterOf(
   const home = watchedEtcd(settings, "etcd");
   const hasDirectory = settings["directory-etcd"].length > 0;
   const etcds = hasDirectory ? [home, watchedEtcd(settings, "directory-etcd")] : [home];
-  const { servers } = home;
+  const servers = supervised?.connections.track(home.servers) ?? home.servers;
   const directory = etcds.at(1)?.servers;
   const prefix = prefixOf(settings);
   // While etcd refuses connections, only the retry timer keeps the process alive.

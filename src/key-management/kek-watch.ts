@@ -80,7 +80,7 @@ export function reportMismatch(rows: Iterable<KeyRow>, keks: readonly Kek[], ala
     if (lacking.length > 0)
       alarm(
         "kek-wraps-missing",
-        `${kek.id} does not wrap key ${lacking.join(", ")}: run keys rewrap --add`,
+        `${kek.id} does not wrap key ${lacking.join(", ")}: run keys rewrap --add ${kek.id}`,
       );
   }
 }

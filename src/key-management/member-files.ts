@@ -18,16 +18,24 @@ import { liveOthers } from "../storage/log/cluster-log.ts";
 /** `keyTurns` cannot be used, because the leader holds it while it calls itself. */
 const turns = new WeakMap<LocalMachine, TurnQueue>();
 
-async function withFile(node: NodeContext, work: (local: LocalMachine) => Promise<unknown>) {
-  const local = node.cluster?.machine;
-  if (local === undefined) return;
+/** Runs one change of the file at a time, so that the secret stays the same while it is wrapped. */
+export function inMemberFileTurn<T>(local: LocalMachine, work: () => Promise<T>): Promise<T> {
   const queue = turns.get(local) ?? new TurnQueue();
   turns.set(local, queue);
-  await queue.run(() => work(local));
+  return queue.run(work);
+}
+
+async function withFile(node: NodeContext, work: (local: LocalMachine) => Promise<unknown>) {
+  const local = node.cluster?.machine;
+  if (local !== undefined) await inMemberFileTurn(local, () => work(local));
 }
 
 /** Wraps the secret with each of these KEKs that the node has. @throws KEK_* if none works. */
-async function wrapWith({ kekSet }: NodeContext, local: LocalMachine, kekIds: readonly string[]) {
+export async function wrapWith(
+  { kekSet }: NodeContext,
+  local: Pick<LocalMachine, "wrap">,
+  kekIds: readonly string[],
+) {
   const fresh: Record<string, string> = {};
   let failure: StrongroomError | null = null;
   for (const id of kekSet.configuredIds.filter((one) => kekIds.includes(one)))
@@ -91,11 +99,15 @@ export const memberFileCalls = [addKeksCall, alignCall];
  */
 export async function requireMemberFilesOpen(replica: Replica, kekIds: readonly string[]) {
   const { node, cluster: log } = replica;
-  const file = node.cluster?.machine?.file;
-  if (file === undefined || log === null) return;
-  const running = [log.self, ...liveOthers(log)].map(({ peerAddress }) => peerAddress);
-  const down = [...file.voters, ...file.learners].find((address) => !running.includes(address));
-  if (down !== undefined) throw new StrongroomError("KEY_NODE_DOWN", `machine ${down}`);
+  const local = node.cluster?.machine;
+  if (local === undefined || log === null) return;
+  const down = (): string | undefined => {
+    const running = [log.self, ...liveOthers(log)].map(({ peerAddress }) => peerAddress);
+    return [...local.file.voters, ...local.file.learners].find((one) => !running.includes(one));
+  };
+  // The file lists a removed machine until the supervisor next reads etcd's members.
+  if (!(await waitUntil(node, { pollMs: 100, deadlineMs: 5000 }, () => down() === undefined)))
+    throw new StrongroomError("KEY_NODE_DOWN", `machine ${down()}`);
   await node.peers.atEveryNode(addKeksCall, kekIds);
 }
 

@@ -8,6 +8,7 @@ import { probeKeyringCall } from "../cluster/doctor/examination.ts";
 import { groupUserCalls } from "../cluster/group-users.ts";
 import { keyCalls } from "../cluster/key-forwarding.ts";
 import { callBackCall } from "../cluster/machines/machines.ts";
+import { rolloverCall } from "../cluster/machines/rollover.ts";
 import { registeredEpochsCall, registerWriterCall } from "../cluster/storage-registration.ts";
 import { verifyStoreCall } from "../cluster/store-repair.ts";
 import { leaveCall } from "../cluster/view.ts";
@@ -34,6 +35,7 @@ const replicaCalls = [
   proofCall,
   enrollmentCall,
   probePortsCall,
+  rolloverCall,
   verifyStoreCall,
   ...memberFileCalls,
   ...groupUserCalls,

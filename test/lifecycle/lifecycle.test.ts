@@ -48,7 +48,7 @@ test("lifecycle: the procedures also work on a cluster that runs its own etcd", 
   tags: ["salvage", "openssl"],
   timeout,
 }, async () => {
-  const few = ["--seed", "1", "--steps", "own-etcd,lock-out:follower"];
+  const few = ["--seed", "1", "--steps", "own-etcd,steal-machine:follower"];
   await requireNoFinding(sized(few, ["--histories", "own-etcd"]));
 });
 

@@ -53,7 +53,7 @@ export const backupErrors = {
     kept: "the nodes keep their data, but the recovered group lacks any later writes",
     todo:
       "start these nodes with the etcd of the recovered group; if that group was only a copy, " +
-      "stop it and run `strongroom cluster recover --ignore-backup` here",
+      "stop it and run `strongroom cluster recover --nodes N --ignore-backup` here",
   },
   BACKUP_TIMELINE_LOST: {
     retryable: false,
@@ -108,8 +108,8 @@ export const backupErrors = {
     what: "the backup may still need the KEK",
     kept: "the KEK was not removed",
     todo:
-      "repair the destination, or run `strongroom backup rewrap` for the timeline; if another " +
-      "database writes it, or if it only needs to open with the old KEK, add --ignore-backup",
+      "repair the destination, or run `strongroom backup rewrap TIMELINE`; if another database " +
+      "writes it, or if it only needs to open with the old KEK, add --ignore-backup",
   },
   BACKUP_NOT_CONFIGURED: {
     retryable: false,

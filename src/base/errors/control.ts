@@ -75,8 +75,8 @@ export const controlErrors = {
     kept: "no new database was created, and the remaining files were not changed",
     todo:
       "mount the missing volume; if it is lost, restore a backup, or on a machine of a cluster " +
-      "run `strongroom cluster join --replace`; to start over with an empty database, empty the " +
-      "directory and run `strongroom forget --data-dir DIR`",
+      "run `strongroom cluster join TOKEN --announce HOST --replace NODE`; to start over with " +
+      "an empty database, empty the directory and run `strongroom forget --data-dir DIR`",
   },
   DATA_DIR_ROLLED_BACK: {
     retryable: false,
@@ -372,7 +372,9 @@ export const controlErrors = {
     retryable: true,
     what: "some nodes have not confirmed that they support the new feature level",
     kept: "that node's group is still at the old level, so you can still return to the old version",
-    todo: "upgrade that node, or remove it with `cluster remove`, then repeat the command",
+    todo:
+      "upgrade that node, or stop it and run `strongroom cluster remove NODE`, then repeat the " +
+      "command",
   },
   CONTROL_FEATURE_BACKWARDS: {
     retryable: false,

@@ -33,7 +33,9 @@ export const keyErrors = {
     retryable: true,
     what: "a node of the cluster is not running, and its data may still need the key",
     kept: "the key was kept, and all data stays readable",
-    todo: "start the node, or remove it with `strongroom cluster remove NODE` if its data is gone",
+    todo:
+      "start the node; if it will not return, make sure that its machine is off, and run " +
+      "`strongroom cluster remove NODE`",
   },
   KEY_LAST_WRAP: {
     retryable: false,

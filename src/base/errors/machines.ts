@@ -6,7 +6,8 @@ import type { ErrorRow } from "./row.ts";
 
 const unchanged = "nothing was changed";
 const rejoin =
-  "run `strongroom cluster join TOKEN --replace ADDRESS` with this machine's old address";
+  "run `strongroom cluster join TOKEN --announce HOST --replace ADDRESS` with this machine's " +
+  "old address";
 
 export const machineErrors = {
   ETCD_PROGRAM_MISSING: {
@@ -44,6 +45,14 @@ export const machineErrors = {
     kept: "this machine was not added",
     todo: "name the machine whose place this one takes with --replace",
   },
+  LOCKOUT_NEEDS_MACHINE: {
+    retryable: true,
+    what: "etcd's certificate authority can be replaced only while all machines are working",
+    kept: "the data keys have been replaced, but etcd may still accept the old certificates",
+    todo:
+      "start or upgrade that machine, or switch it off and run `strongroom cluster remove NODE`; " +
+      "then repeat the command",
+  },
   MACHINE_UNSUPPORTED: {
     retryable: false,
     what: "this machine cannot pass private keys to etcd without writing them to a disk",
@@ -74,13 +83,18 @@ export const machineErrors = {
     retryable: false,
     what: "the cluster has no machine with this name",
     kept: unchanged,
-    todo: "give the id of its node, or its address with the peer port",
+    todo:
+      "give the id of its node, or its address with the peer port; if it has been removed " +
+      "already, leave it out",
   },
   MACHINE_IS_VOTER: {
     retryable: false,
-    what: "the cluster needs this machine for its majority, so it can only be replaced",
+    what: "this machine votes and is still responding, or the others have no majority without it",
     kept: unchanged,
-    todo: "run `strongroom cluster join TOKEN --replace NODE` on a new machine",
+    todo:
+      "run `strongroom cluster join TOKEN --announce HOST --replace NODE` on a new machine; or, " +
+      "while two others work, switch it off or block its ports, and run `strongroom cluster " +
+      "remove NODE` on one of them",
   },
   MACHINE_REMOVED: {
     retryable: false,
@@ -88,16 +102,16 @@ export const machineErrors = {
     kept: "the other machines have the data",
     todo:
       "delete its data and etcd directories; to add it again, then run `strongroom cluster join " +
-      "TOKEN`, with --replace if the cluster has three machines",
+      "TOKEN --announce HOST`, with --replace if the cluster has three machines",
   },
   MACHINE_SUPERSEDED: {
     retryable: false,
-    what: "the cluster has been recovered without this machine",
+    what: "the cluster has been recovered, or has completed a lockout, without this machine",
     kept: "its files are kept, but the cluster lacks any writes that it has accepted since",
     todo:
-      "move its data directory aside, and run `strongroom cluster join` with a token from the " +
-      "recovered cluster; if that cluster was only a copy, stop it and all machines, and run " +
-      "`strongroom cluster recover --lost OTHERS --ignore-backup` here",
+      "move its data directory aside, and run `strongroom cluster join TOKEN --announce HOST` " +
+      "with a current token and KEKs; if that cluster was only a copy, stop it and all " +
+      "machines, and run `strongroom cluster recover --lost OTHERS --ignore-backup` here",
   },
   MACHINE_MEMBER_LOST: {
     retryable: false,

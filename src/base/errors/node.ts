@@ -36,7 +36,7 @@ export const nodeErrors = {
       "`maxmemory` and `maxmemory-policy` allow eviction",
     todo:
       "delete keys, give the node more memory, raise `index-bytes-max` if you have set it, or " +
-      "move slots to another group; if that node is gone, run `strongroom cluster forget`",
+      "move slots to another group; if that node is gone, run `strongroom cluster remove NODE`",
   },
   NODE_INDEX_LARGE: {
     retryable: false,

@@ -7,7 +7,7 @@ import type { ErrorRow } from "./row.ts";
 const continueAlone =
   "to make this node's data a cluster of its own, run `strongroom cluster detach` and " +
   "`strongroom cluster init` on a copy, or with an external etcd, give the nodes a root that is " +
-  "not in use and run `strongroom cluster recover`";
+  "not in use and run `strongroom cluster recover --nodes N`";
 
 export const peerErrors = {
   PEER_UNREACHABLE: {
@@ -127,10 +127,11 @@ export const peerErrors = {
   LOCKOUT_REFUSED: {
     retryable: false,
     what: "the leaked KEK could still open new keys, or a node could not be reached to check",
-    kept: "nothing was changed",
+    kept: "all data is safe, but the attacker is not locked out yet",
     todo:
       "add another KEK and run `strongroom keys rewrap --remove ID --yes`; then take the leaked " +
-      "KEK out of the configuration of every node, reload or restart them, and repeat the command",
+      "KEK out of the configuration of every node, reload or restart them, and repeat the " +
+      "command; if a node is not responding, check its peer port or stop it",
   },
   LOCKOUT_INCOMPLETE: {
     retryable: true,
@@ -150,8 +151,8 @@ export const peerErrors = {
     kept: "the node has created nothing and is waiting",
     todo:
       "if etcd has lost its data, start the nodes that have data and run `strongroom cluster " +
-      "recover`; with an external etcd, start all N nodes of a new group with --founders N, or " +
-      "check the configured root and group",
+      "recover --nodes N`; with an external etcd, start all N nodes of a new group with " +
+      "--founders N, or check the configured root and group",
   },
   NODE_NO_SENDER: {
     retryable: true,
@@ -307,8 +308,8 @@ export const peerErrors = {
     what: "the backup cannot be read, and may have newer writes than the nodes",
     kept: "every node keeps its data, and the log stays closed",
     todo:
-      "repair the destination and repeat the command, or skip the comparison with `strongroom " +
-      "cluster recover --ignore-backup`",
+      "repair the destination and repeat the command, or skip the comparison by adding " +
+      "--ignore-backup",
   },
   RECOVERY_INTERRUPTED: {
     retryable: true,
@@ -339,8 +340,8 @@ export const peerErrors = {
     kept: "nothing was changed",
     todo:
       "start it with its usual settings (for an external etcd, with --etcd); if the machine has " +
-      "lost its etcd directory, use `strongroom cluster join --replace`; or convert a copy of " +
-      "the data with `strongroom cluster detach`",
+      "lost its etcd directory, run `strongroom cluster join TOKEN --announce HOST --replace " +
+      "NODE`; or convert a copy of the data with `strongroom cluster detach`",
   },
   DATA_DIR_INCOMPLETE: {
     retryable: false,

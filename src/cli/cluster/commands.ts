@@ -97,7 +97,7 @@ function addDepartures(cluster: Command, context: CliContext): void {
     .description(
       "Removes another node from the cluster, as if `cluster leave` were run there. Delete its " +
         "data afterwards, because it may be encrypted under keys that are retired later. In a " +
-        "cluster from `cluster init`, a machine that can vote leaves only by `join --replace`.",
+        "cluster from `cluster init`, a machine that can vote must be down, and two others up.",
     )
     .argument("<node>", "id of the node, as in `cluster status`, or the address of a machine")
     .option("--request-id <id>", "retry a request whose response was lost")

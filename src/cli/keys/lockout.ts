@@ -1,11 +1,13 @@
 /**
  * `keys lockout` locks out an attacker who holds a leaked KEK and an old copy of the data,
  * including the keys that the KEK wraps. It replaces the peer, log and storage keys of all groups,
- * and deletes the SQS access keys, whose secrets are in that copy.
+ * and deletes the SQS access keys, whose secrets are in that copy. In a cluster from
+ * `cluster init`, it also replaces etcd's certificate authority.
  *
  * The order matters. The first new peer keys close the attacker's connections. Then the old log
  * keys are fenced. The join tokens refer to a second set of new peer keys, so every keyring
- * document that such a token accepts comes from a log in which all of this has happened. See
+ * document that such a token accepts comes from a log in which all of this has happened. The
+ * authority comes last, because only that step needs every machine. See
  * docs/operations/keks.md.
  * @module
  */
@@ -21,15 +23,15 @@ import { addTarget, clientOf, type Options } from "../admin/target.ts";
 import { allMembers } from "../cluster/members.ts";
 import { tokenOf } from "../cluster/token.ts";
 import type { CliContext } from "../context.ts";
+import { type LockoutResult, renderLockout } from "./lockout-report.ts";
 
 interface Group {
   readonly group: number;
-  readonly client: AdminClient;
 }
 
 /** Retries a step while the nodes reconnect under a new peer key or elect a leader. */
 function withRetries<T>(context: CliContext, step: () => Promise<T>): Promise<T> {
-  return retryOutages(context, step, ["LOCKOUT_INCOMPLETE"]);
+  return retryOutages(context, step, ["LOCKOUT_INCOMPLETE", "LOCKOUT_NEEDS_MACHINE"]);
 }
 
 /** @param given - The id of a KEK, or a spec as for `--kek`. @throws KEK_* for a local spec. */
@@ -59,6 +61,15 @@ export function requireLeaders(
       throw new StrongroomError("CLUSTER_NO_LEADER", `group ${group}`);
 }
 
+function refuse(detail: string): never {
+  throw new StrongroomError("LOCKOUT_REFUSED", detail);
+}
+
+function requireUnconfigured(members: readonly ClusterMember[], kekId: string): void {
+  for (const { nodeId, configuredKekIds } of members)
+    if (configuredKekIds.includes(kekId)) refuse(`${kekId} is configured on node ${nodeId}`);
+}
+
 class Lockout {
   private readonly context: CliContext;
   private readonly options: Options;
@@ -75,9 +86,7 @@ class Lockout {
   static async open(context: CliContext, options: Options): Promise<Lockout> {
     const own = await clientOf(context, options);
     const numbers = (await own.getStatus()).groups;
-    const groups: Group[] = numbers.length === 0 ? [{ group: 0, client: own }] : [];
-    for (const group of numbers)
-      groups.push({ group, client: await clientOf(context, { ...options, group }) });
+    const groups = (numbers.length === 0 ? [0] : numbers).map((group) => ({ group }));
     return new Lockout(context, options, groups, numbers.length > 0);
   }
 
@@ -97,12 +106,10 @@ class Lockout {
 
   /** @throws LOCKOUT_REFUSED while the KEK is configured or wraps a key. */
   async requireUnused(kekId: string): Promise<void> {
-    const refuse = (detail: string): never => {
-      throw new StrongroomError("LOCKOUT_REFUSED", detail);
-    };
     const left = new Set<string>();
     let wasUsed = false;
-    for (const { group, client } of this.groups) {
+    for (const { group } of this.groups) {
+      const client = await this.clientOf(group);
       const { keyring } = await client.status();
       const wrapped = keyring.keys.find(({ kekIds }) => kekIds.includes(kekId));
       if (wrapped !== undefined) refuse(`${kekId} wraps key ${wrapped.id} of group ${group}`);
@@ -112,10 +119,10 @@ class Lockout {
       const { events } = await client.getKeyHistory();
       wasUsed ||= events.some(({ detail }) => detail.split(/[,;]? /).includes(kekId));
     }
-    for (const { nodeId, alive, state, configuredKekIds } of await this.members(this.groups)) {
+    const members = await this.members(this.groups);
+    for (const { nodeId, alive, state } of members)
       if (alive && state === "unreachable") refuse(`node ${nodeId} is not responding`);
-      if (configuredKekIds.includes(kekId)) refuse(`${kekId} is configured on node ${nodeId}`);
-    }
+    requireUnconfigured(members, kekId);
     if (wasUsed) return;
     if (!kekId.includes(":"))
       throw new StrongroomError("CONFIG_INVALID", "--leaked: give the id of a KEK, or file:PATH");
@@ -126,19 +133,30 @@ class Lockout {
     );
   }
 
+  private clientOf(group: number): Promise<AdminClient> {
+    return clientOf(this.context, this.inCluster ? { ...this.options, group } : this.options);
+  }
+
+  /** Connects for each attempt, because a node has a new admin token after a restart. */
+  private at<T>(group: number, call: (client: AdminClient) => Promise<T>): Promise<T> {
+    return withRetries(this.context, async () => call(await this.clientOf(group)));
+  }
+
   /** Sends one change, with the same request id in each attempt. */
-  private change<T>(call: (requestId: string) => Promise<T>): Promise<T> {
+  private change<T>(group: number, call: (client: AdminClient, requestId: string) => Promise<T>) {
     const requestId = this.context.random.public(16).toString("hex");
-    return withRetries(this.context, () => call(requestId));
+    return this.at(group, (client) => call(client, requestId));
   }
 
   /** Fences the keys that `which` selects among those that are neither active nor fenced. */
   async fence(which: (key: KeyInfo) => boolean): Promise<void> {
-    for (const { group, client } of this.groups) {
-      const { keyring } = await withRetries(this.context, () => client.status());
+    for (const { group } of this.groups) {
+      const { keyring } = await this.at(group, (client) => client.status());
       for (const key of keyring.keys) {
         if (key.state !== "decrypt-only" || !which(key)) continue;
-        await this.change((requestId) => client.fenceKey({ keyId: key.id, requestId }));
+        await this.change(group, (client, requestId) =>
+          client.fenceKey({ keyId: key.id, requestId }),
+        );
         this.say(group, `${key.purpose} key ${key.id} is fenced`);
       }
     }
@@ -147,8 +165,10 @@ class Lockout {
   /** @returns the new key of each group. */
   async rotate(purpose: "storage" | "log" | "peer"): Promise<Map<number, number>> {
     const keys = new Map<number, number>();
-    for (const { group, client } of this.groups) {
-      const { keyId } = await this.change((requestId) => client.rotateKey({ purpose, requestId }));
+    for (const { group } of this.groups) {
+      const { keyId } = await this.change(group, (client, requestId) =>
+        client.rotateKey({ purpose, requestId }),
+      );
       this.say(group, `the active ${purpose} key is ${keyId}`);
       keys.set(group, keyId);
     }
@@ -173,19 +193,21 @@ class Lockout {
   }
 
   /** Deletes the access keys, unless the operator replaces them manually. */
-  async revokeAccessKeys(): Promise<Result["accessKeys"]> {
-    const { client } = this.groups[0];
-    const { keys } = await withRetries(this.context, () => client.listAccessKeys());
+  async revokeAccessKeys(): Promise<LockoutResult["accessKeys"]> {
+    const { group } = this.groups[0];
+    const { keys } = await this.at(group, (client) => client.listAccessKeys());
     const deleted = this.options.keepAccessKeys !== true;
     for (const { id, user } of deleted ? keys : []) {
-      await this.change((requestId) => client.deleteAccessKey({ id, requestId })).catch((error) => {
+      await this.change(group, (client, requestId) =>
+        client.deleteAccessKey({ id, requestId }),
+      ).catch((error) => {
         // An attempt whose response was lost may already have deleted it.
         if (!isStrongroomError(error, "ACCESS_KEY_REFUSED")) throw error;
       });
       this.context.err(`deleted access key ${id} of user ${user}`);
     }
     const left = new Set(
-      (await withRetries(this.context, () => client.listAccessKeys())).keys.map(({ id }) => id),
+      (await this.at(group, (client) => client.listAccessKeys())).keys.map(({ id }) => id),
     );
     const kept = keys.find(({ id }) => left.has(id));
     if (deleted && kept !== undefined)
@@ -193,62 +215,39 @@ class Lockout {
     return keys.map(({ id, user }) => ({ id, user, deleted }));
   }
 
-  async result(accessKeys: Result["accessKeys"]): Promise<Result> {
+  /** Always creates an authority, because the attacker may know that of an unfinished attempt. */
+  async replaceAuthority(): Promise<void> {
+    const { group } = this.groups[0];
+    if (!this.inCluster || !isMachineToken(await this.at(group, tokenOf))) return;
+    const step = async (serialMin: number) => {
+      const done = await this.at(group, (client) => client.replaceAuthority({ serialMin }));
+      if (done.progress !== "") this.context.err(done.progress);
+      return done;
+    };
+    const { serial } = await step(0);
+    for (let isDone = false; !isDone; ) ({ isDone } = await step(serial + 1));
+  }
+
+  /** @throws LOCKOUT_REFUSED if a node has started with a leaked KEK in the meantime. */
+  async result(leaked: readonly string[]): Promise<Omit<LockoutResult, "accessKeys">> {
     const tokens = [];
-    for (const { group, client } of this.inCluster ? this.groups : [])
-      tokens.push({ group, token: await withRetries(this.context, () => tokenOf(client)) });
-    const away = (await this.members()).filter(({ alive }) => !alive).map(({ nodeId }) => nodeId);
-    return { tokens, away, accessKeys };
+    const kekIds = new Set<string>();
+    for (const { group } of this.groups) {
+      if (this.inCluster) tokens.push({ group, token: await this.at(group, tokenOf) });
+      const { keyring } = await this.at(group, (client) => client.status());
+      for (const id of keyring.keys.flatMap((key) => key.kekIds)) kekIds.add(id);
+    }
+    const members = await this.members();
+    for (const kekId of leaked) requireUnconfigured(members, kekId);
+    const away = members.filter(({ alive }) => !alive).map(({ nodeId }) => nodeId);
+    return { tokens, away, kekIds: [...kekIds] };
   }
 }
 
-interface Result {
-  readonly tokens: readonly { readonly group: number; readonly token: string }[];
-  /** Ids of the nodes that were not running. */
-  readonly away: readonly string[];
-  readonly accessKeys: readonly { id: string; user: string; deleted: boolean }[];
-}
-
-function render({ tokens, away, accessKeys }: Result): string[] {
-  const lines = ["The leaked KEK opens none of the active peer, log and storage keys."];
-  if (tokens.some(({ token }) => isMachineToken(token)))
-    lines.push(
-      "",
-      "THE LOCKOUT IS NOT COMPLETE: the leaked KEK still opens etcd's certificate authority, with",
-      "which an attacker can drop writes. Until you replace it, only a firewall keeps them out.",
-      "Stop the followers and then the leader, run `cluster recover --lost` on the leader's",
-      "machine, and join the others again with the token that it prints.",
-      ...away.map((nodeId) => `  node ${nodeId} was not running`),
-    );
-  else if (tokens.length > 0)
-    lines.push(
-      "",
-      "Start every empty node, and every node that was down, with `cluster join` and the new",
-      "token of its group. Remove the leaked KEK from its configuration first.",
-      ...tokens.map(({ group, token }) => `  group ${group}: ${token}`),
-      ...away.map((nodeId) => `  node ${nodeId} was not running`),
-    );
-  if (accessKeys.length > 0)
-    lines.push(
-      "",
-      "The secrets of these SQS access keys have leaked. Replace them with `access-keys create`.",
-      ...accessKeys.map(
-        ({ id, user, deleted }) => `  ${id} of ${user}: ${deleted ? "deleted" : "STILL VALID"}`,
-      ),
-    );
-  return [
-    ...lines,
-    "",
-    "Erasure certificates have a new public key, which `erase status` shows.",
-    "Next, run `keys rewrite` and `keys retire` for the old storage keys, and destroy the leaked",
-    "KEK. Check the ACL users and functions, and change the passwords.",
-  ];
-}
-
 async function lockOut(context: CliContext, options: Options): Promise<void> {
-  const kekId = await kekIdOf(String(options.leaked));
+  const leaked = await Promise.all((options.leaked as string[]).map(kekIdOf));
   const lockout = await Lockout.open(context, options);
-  await lockout.requireUnused(kekId);
+  for (const kekId of leaked) await lockout.requireUnused(kekId);
   // A rotation would reuse a key that an interrupted rotation added, perhaps before the leak.
   await lockout.fence(({ activatedIndex }) => activatedIndex === 0);
   await lockout.rotatePeerKeys();
@@ -258,18 +257,21 @@ async function lockOut(context: CliContext, options: Options): Promise<void> {
   await lockout.rotatePeerKeys();
   // Up to this point, the attacker could still have created more of them.
   const accessKeys = await lockout.revokeAccessKeys();
-  print(context, options, await lockout.result(accessKeys), render);
+  await lockout.replaceAuthority();
+  print(context, options, { ...(await lockout.result(leaked)), accessKeys }, renderLockout);
 }
 
 export function addKeysLockout(keys: Command, context: CliContext): void {
   addTarget(keys.command("lockout"))
-    .summary("replace all keys exposed by a leaked KEK")
+    .summary("replace all keys exposed by a leaked KEK or a stolen machine")
     .description(
       "Rotates the peer, log and storage keys of all groups, fences the old log keys, deletes " +
-        "all SQS access keys, and prints new join tokens. Refused while the leaked KEK wraps a " +
-        "key or is configured on a node: run `keys rewrap --remove` first. It is safe to repeat.",
+        "all SQS access keys, and prints new join tokens. In a cluster from `cluster init`, it " +
+        "also replaces etcd's certificate authority. Refused while the leaked KEK wraps a " +
+        "key or is configured on a node: run `keys rewrap --remove ID` first. It is " +
+        "safe to repeat.",
     )
-    .requiredOption("--leaked <kek>", "id of the KEK, as `keys status` showed it, or its spec")
+    .requiredOption("--leaked <kek...>", "id of each KEK, as `keys status` showed it, or its spec")
     .option("--keep-access-keys", "only list the SQS access keys; you must replace them yourself")
     // Accepted for consistency with the other commands that fence a key, which require it.
     .addOption(new Option("--yes").hideHelp())

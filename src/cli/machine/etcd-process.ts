@@ -5,15 +5,13 @@
  */
 
 import { spawnSync } from "node:child_process";
-import { closeSync, existsSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { StrongroomError } from "../../base/errors.ts";
 import { etcdBytesFor } from "../../base/memory-budget.ts";
 import { clientUrlOf, peerUrlOf } from "../../cluster/machines/addresses.ts";
-import type { Credentials } from "../../platform/crypto/x509.ts";
-import { memoryDescriptor } from "../../platform/disk/memory-descriptor.ts";
 import { memoryBytes } from "../../platform/process/memory.ts";
 import type { Supervisor } from "../../platform/process/supervisor.ts";
 import type { Host } from "./host.ts";
@@ -50,18 +48,6 @@ export function findEtcd({ settings, request }: Host): string {
   if (version?.startsWith("3.6.")) return program;
   const problem = version === undefined ? "does not run" : `has version ${version}`;
   throw new StrongroomError("ETCD_PROGRAM_MISSING", `${program} ${problem}`);
-}
-
-/** Calls `start` with the descriptors that a child must get as numbers 3 and 4. */
-export function withTlsFiles<T>(host: Host, tls: Credentials, start: (files: number[]) => T): T {
-  const files: number[] = [];
-  try {
-    for (const text of [tls.ca, tls.cert + tls.key])
-      files.push(memoryDescriptor(text, host.context.random));
-    return start(files);
-  } finally {
-    for (const descriptor of files) closeSync(descriptor);
-  }
 }
 
 /** etcd's name for a member, which cannot contain a colon in `--initial-cluster`. */
@@ -111,23 +97,21 @@ export function etcdArguments(host: Host, overrides: EtcdFlags): string[] {
 
 /**
  * Runs etcd once, and copies its output to the log.
- * @returns its exit status, and the message of its panic or "".
+ * @returns its exit status, the message of its panic or "", and whether it was asked to stop.
  */
-export async function runEtcd(host: Host, processes: Supervisor, tls: Credentials, argv: string[]) {
+export async function runEtcd(host: Host, processes: Supervisor, argv: string[]) {
   const environment = { GOMEMLIMIT: String(etcdBytesFor(memoryBytes(host.context.disk))) };
-  const { child, ended } = withTlsFiles(host, tls, (files) => {
-    const stdio = ["ignore", "ignore", "pipe", ...files] as const;
-    return processes.start("etcd", { argv, environment, stdio, isTied: true });
-  });
+  const stdio = ["ignore", "ignore", "pipe", ...host.tls.descriptors] as const;
+  const { child, ended } = processes.start("etcd", { argv, environment, stdio, isTied: true });
   let panic = "";
   createInterface(child.stderr as Readable).on("line", (line) => {
     // etcd reports each listener that it closes as an error, and a stack trace after a panic.
-    const isNoise = processes.stopping || panic !== "" || line.includes("Server closed");
+    const isNoise = child.killed || panic !== "" || line.includes("Server closed");
     // It also reports errors that it recovers from during every join, which would alarm a person.
     const isRoutine = host.context.redraw !== undefined && !isFatal.test(line);
     const level = isNoise || isRoutine ? "debug" : "warn";
     panic ||= /^panic: (.*)/.exec(line)?.[1] ?? "";
     host.logger[level]({ etcd: line.replace(/,"stacktrace":.*/, "}") }, "a message from etcd");
   });
-  return { status: await ended, panic };
+  return { status: await ended, panic, wasStopped: child.killed };
 }

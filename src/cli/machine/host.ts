@@ -13,6 +13,7 @@ import { retry } from "../../base/retry.ts";
 import { abortable } from "../../base/timeout.ts";
 import { waitUntil } from "../../base/wait-until.ts";
 import { portOffsets } from "../../cluster/machines/addresses.ts";
+import { credentialsOf, withAuthority } from "../../cluster/machines/authority.ts";
 import {
   memberFilePath,
   readMemberFile,
@@ -28,12 +29,13 @@ import { removeTree } from "../../node/restore/new-directory.ts";
 import { HeldPort, probePort } from "../../platform/net/port-probe.ts";
 import { keepAliveScheduler, keepAliveTime } from "../../platform/process/scheduler.ts";
 import { keyringGroup } from "../../replica/api/data-directory.ts";
-import type { MemberFile } from "../../replica/api/machine-api.ts";
+import type { MemberFile, NewAuthority } from "../../replica/api/machine-api.ts";
 import type { CliContext } from "../context.ts";
 import { type Logger, openLogger } from "../serve/logger.ts";
 import type { Settings } from "../settings/resolve.ts";
 import { keksOf } from "../verify/command.ts";
 import type { MachineRequest, MachineSettings } from "./request.ts";
+import { TlsFiles } from "./tls-files.ts";
 import { withWaitingPorts } from "./waiting-ports.ts";
 
 const folderPrefix = "member-";
@@ -50,6 +52,7 @@ export class Host {
   readonly logger: Logger;
   /** Identifies the probes of this process's ports. */
   readonly mark: string;
+  readonly tls = new TlsFiles();
   private readonly stopping = new AbortController();
   /** Aborted with NODE_STOPPING. */
   readonly signal: AbortSignal = this.stopping.signal;
@@ -208,6 +211,22 @@ export class Host {
   update(change: Partial<MemberFile>): void {
     const file = { ...this.file, ...change };
     if (!isDeepStrictEqual(file, this.file)) this.save(file, this.secret);
+    if ("rollover" in change) this.issueCertificate();
+  }
+
+  /** `LocalMachine.adopt`, except that it takes over the secret. */
+  adopt(next: NewAuthority): void {
+    try {
+      this.save(withAuthority(this, next, this.context.random), next.secret);
+    } catch (error) {
+      next.secret.fill(0);
+      throw error;
+    }
+    this.issueCertificate();
+  }
+
+  issueCertificate(): void {
+    this.tls.use(credentialsOf(this, this.context.random));
   }
 
   private save(file: MemberFile, secret: Buffer): void {
@@ -233,6 +252,7 @@ export class Host {
 
   close(): void {
     clearInterval(this.timer);
+    this.tls.close();
     for (const port of this.ports) port.release();
     this.opened?.secret.fill(0);
     this.lock?.remove();

@@ -126,8 +126,8 @@ export async function beginJoin(host: Host, token: MachineToken): Promise<void> 
     return unwrapSecret(cluster.file, set.keks);
   });
   const voters = cluster.machines.filter((one) => one.isVoter && one.isMemberUp);
-  const { wrapped, nodes, predecessors } = cluster.file;
+  const { wrapped, nodes, predecessors, serial, rollover } = cluster.file;
   const known = { voters: voters.map(({ address }) => address), nodes, peerKeyMin: peerKeyId };
-  const authority = { etcdId, wrapped, predecessors };
+  const authority = { etcdId, wrapped, predecessors, serial, rollover };
   host.create({ state: "join", clusterId, ...authority, ...known, ...place }, secret);
 }

@@ -5,7 +5,7 @@
  */
 import type { EventEmitter } from "node:events";
 import { type ErrorCode, isStrongroomError, StrongroomError } from "../../base/errors.ts";
-import type { MemberFile } from "../../replica/api/machine-api.ts";
+import type { MemberFile, NewAuthority } from "../../replica/api/machine-api.ts";
 import type { MachineRequest, MachineSettings } from "./request.ts";
 
 /** Where both children find the authority's certificate, and their own with its key. */
@@ -18,6 +18,8 @@ export interface NodeOrders
   readonly secret: Buffer;
   /** True if an earlier step of the recovery has already waited for the former leaders. */
   readonly hasWaited: boolean;
+  /** See `LocalMachine`. */
+  readonly canRollOver?: true;
 }
 
 interface SentError {
@@ -29,6 +31,8 @@ export interface SupervisorCalls {
   orders(_: null): NodeOrders;
   /** The node gets `changed` before the reply. */
   update(change: Partial<MemberFile>): void;
+  adopt(authority: NewAuthority): void;
+  distrustFormer(_: null): Promise<void>;
   say(text: string): void;
   /** The node is serving or, during a recovery, has written all data to its store. */
   ready(_: null): void;

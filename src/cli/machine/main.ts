@@ -10,7 +10,7 @@ import { hasOwnLog } from "../../node/directory-kind.ts";
 import { pathError } from "../../platform/disk/path-errors.ts";
 import type { CliContext } from "../context.ts";
 import type { StopRequest } from "../serve/stop.ts";
-import { findEtcd, withTlsFiles } from "./etcd-process.ts";
+import { findEtcd } from "./etcd-process.ts";
 import { Host } from "./host.ts";
 import { beginInit, undoInit, withJoinAdvice } from "./init.ts";
 import { beginJoin } from "./join.ts";
@@ -27,7 +27,7 @@ interface MachineDeps {
 async function prepare(host: Host, program: string): Promise<void> {
   const { command, token } = host.request;
   const decoded = token === undefined ? null : decodeToken(token);
-  withTlsFiles(host, { ca: "", cert: "", key: "" }, () => {});
+  host.tls.open(host.context.random);
   if (command === "recover") return recoverMachine(host, program);
   await host.claim();
   await host.holdPorts();

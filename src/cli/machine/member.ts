@@ -13,7 +13,6 @@ import {
   endpointsOf,
   peerUrlOf,
 } from "../../cluster/machines/addresses.ts";
-import type { Credentials } from "../../platform/crypto/x509.ts";
 import { GrpcConnection } from "../../platform/net/grpc.ts";
 import { keepAliveTime } from "../../platform/process/scheduler.ts";
 import { EtcdChannel, type EtcdServers } from "../../storage/log/etcd/client/channel.ts";
@@ -21,6 +20,7 @@ import { transactWithRetries } from "../../storage/log/etcd/client/retry.ts";
 import { ClusterKeys } from "../../storage/log/etcd/format/keys.ts";
 import { MemberList } from "../../storage/log/etcd/members/member-list.ts";
 import type { JoinStep, ListedMember } from "../../storage/log/etcd/members/plan.ts";
+import { EtcdConnections } from "./etcd-connections.ts";
 import { type EtcdFlags, initialCluster } from "./etcd-process.ts";
 import type { Host } from "./host.ts";
 import { withWaitingPorts } from "./waiting-ports.ts";
@@ -41,16 +41,18 @@ export function clusterFull(deadLearner: string | undefined): StrongroomError {
 
 export class Member {
   readonly servers: EtcdServers;
+  readonly connections = new EtcdConnections();
   private readonly endpoints: string[] = [];
   private readonly host: Host;
   private readonly list: MemberList;
   private readonly signal: AbortSignal;
 
-  constructor(host: Host, tls: Credentials, signal: AbortSignal) {
+  constructor(host: Host, signal: AbortSignal) {
     this.host = host;
     this.signal = signal;
-    const connect = (url: string) => new GrpcConnection(url, tls);
-    this.servers = { connect, endpoints: this.endpoints, responseBytesMax: 1 << 20 };
+    const connect = (url: string) => new GrpcConnection(url, host.tls.current);
+    const servers = { connect, endpoints: this.endpoints, responseBytesMax: 1 << 20 };
+    this.servers = this.connections.track(servers);
     this.list = new MemberList(this.servers, host.context, Buffer.from(host.file.folder));
     this.useFile();
   }

@@ -5,10 +5,8 @@
  */
 import type { ChildProcess } from "node:child_process";
 import { StrongroomError } from "../../base/errors.ts";
-import type { Credentials } from "../../platform/crypto/x509.ts";
 import type { Supervisor } from "../../platform/process/supervisor.ts";
 import { startsLog } from "../../replica/api/machine-api.ts";
-import { withTlsFiles } from "./etcd-process.ts";
 import type { Host } from "./host.ts";
 import { Link, type NodeCalls, type SupervisorCalls } from "./link.ts";
 
@@ -28,11 +26,13 @@ export class NodeProcess {
   refusal: StrongroomError | null = null;
   private readonly host: Host;
   private readonly hasWaited: boolean;
+  private readonly distrustFormer: () => Promise<void>;
 
   /** @param hasWaited - See `NodeOrders`. */
-  constructor(host: Host, hasWaited: boolean) {
+  constructor(host: Host, hasWaited: boolean, distrustFormer: () => Promise<void>) {
     this.host = host;
     this.hasWaited = hasWaited;
+    this.distrustFormer = distrustFormer;
   }
 
   shareFile(): void {
@@ -43,15 +43,13 @@ export class NodeProcess {
    * Runs the node once.
    * @returns true if it has stopped on purpose. @throws an error that stops the machine.
    */
-  async run(processes: Supervisor, tls: Credentials): Promise<boolean> {
+  async run(processes: Supervisor): Promise<boolean> {
     const { host } = this;
     const program = [process.execPath, ...process.execArgv, process.argv[1]];
     const argv = [...program, "serve", "--machine-node", "--data-dir", host.settings["data-dir"]];
     const { environment } = host.request;
-    const { child, ended } = withTlsFiles(host, tls, (files) => {
-      const stdio = ["ignore", "inherit", "inherit", ...files, "ipc"] as const;
-      return processes.start("node", { argv, environment, stdio, isTied: true });
-    });
+    const stdio = ["ignore", "inherit", "inherit", ...host.tls.descriptors, "ipc"] as const;
+    const { child, ended } = processes.start("node", { argv, environment, stdio, isTied: true });
     const failures: StrongroomError[] = [];
     const link: Link<NodeCalls> = new Link(child, {
       ...this.calls(() => ({ child, link })),
@@ -81,12 +79,26 @@ export class NodeProcess {
       orders: () => {
         this.running = connect();
         const { file, secret } = host;
-        return { options, redisFlags, defaults, listenHost, file, secret, hasWaited };
+        return {
+          options,
+          redisFlags,
+          defaults,
+          listenHost,
+          file,
+          secret,
+          hasWaited,
+          canRollOver: true,
+        };
       },
       update: (change) => {
         host.update(change);
         this.shareFile();
       },
+      adopt: (authority) => {
+        host.adopt(authority);
+        this.shareFile();
+      },
+      distrustFormer: this.distrustFormer,
       say: (text) => host.say(text),
       ready: () => {
         this.isReady = true;

@@ -3,13 +3,11 @@
  * node starts only once the member is part of a quorum. See docs/decisions/0330-own-etcd.md.
  * @module
  */
-import { splitAddress } from "../../base/address.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { exponentialBackoff } from "../../base/retry.ts";
 import { abortable } from "../../base/timeout.ts";
 import { portsOf } from "../../cluster/machines/addresses.ts";
-import { successionProofs, supersedes } from "../../cluster/machines/successor.ts";
-import { type Credentials, issueCredentials } from "../../platform/crypto/x509.ts";
+import { supersedes } from "../../cluster/machines/successor.ts";
 import { GrpcError } from "../../platform/net/grpc.ts";
 import { certificateAt } from "../../platform/net/port-probe.ts";
 import { keepAliveScheduler, keepAliveTime } from "../../platform/process/scheduler.ts";
@@ -34,7 +32,6 @@ export class MachineRun {
   readonly node: NodeProcess;
   private readonly host: Host;
   private readonly program: string;
-  private readonly tls: Credentials;
   private readonly member: Member;
   private readonly processes = new Supervisor();
   private readonly ending = new AbortController();
@@ -45,21 +42,14 @@ export class MachineRun {
 
   /** @param hasWaited - See `NodeOrders`. */
   constructor(host: Host, program: string, hasWaited = false) {
-    const { random } = host.context;
-    const { state, address } = host.file;
     this.host = host;
     this.program = program;
-    this.salvages = state === "salvage";
+    this.salvages = host.file.state === "salvage";
     this.mustConclude = host.request.command !== "serve";
     this.signal = AbortSignal.any([host.signal, this.ending.signal]);
-    // A forced etcd keeps its cluster id, so only another authority keeps the lost members out.
-    const secret = this.salvages ? random.secret(32, "authority") : Buffer.from(host.secret);
-    // A recovery that can still fail must not stop the other machines.
-    const proofs = (key: Buffer) => (startsLog(host.file) ? [] : successionProofs(host, key));
-    this.tls = issueCredentials(secret, splitAddress(address).host, random, proofs);
-    secret.fill(0);
-    this.member = new Member(host, this.tls, this.signal);
-    this.node = new NodeProcess(host, hasWaited);
+    host.issueCertificate();
+    this.member = new Member(host, this.signal);
+    this.node = new NodeProcess(host, hasWaited, () => this.distrustFormer());
   }
 
   /** Resolves after a requested stop. Both processes have ended by then, even if it throws. */
@@ -103,7 +93,7 @@ export class MachineRun {
     host.releasePorts("node");
     this.keep(async () => {
       signal.throwIfAborted();
-      if (await node.run(this.processes, this.tls)) this.end();
+      if (await node.run(this.processes)) this.end();
       else if (node.refusal !== null) await this.runWithoutNode(node.refusal);
       else await member.awaitMajority();
     });
@@ -141,7 +131,7 @@ export class MachineRun {
     const ask = async (other: string): Promise<void> => {
       const [, , ofMembers] = portsOf(other);
       const certificate = await certificateAt(ofMembers);
-      if (signal.aborted || certificate === null || !supersedes(certificate, host.secret)) return;
+      if (signal.aborted || certificate === null || !supersedes(certificate, host)) return;
       // A clean shutdown would go on acknowledging writes while it completes the backup.
       node.running?.child.kill("SIGKILL");
       host.update({ state: "superseded" });
@@ -183,9 +173,27 @@ export class MachineRun {
     if (request.options.setupOnly === true) this.end();
   }
 
+  /**
+   * Only a restart makes etcd read its authorities, and ends an attacker's connections. The file
+   * changes while etcd is down, so that it never claims more than is true.
+   */
+  private async distrustFormer(): Promise<void> {
+    const { host } = this;
+    const { rollover } = host.file;
+    if (!rollover?.trusted) return;
+    host.logger.info("restarting etcd without its former certificate authority");
+    await this.processes.end("etcd");
+    this.signal.throwIfAborted();
+    // The node may have restarted in the meantime, and taken further steps.
+    if (host.file.rollover !== rollover) return;
+    host.update({ rollover: { ...rollover, trusted: "" } });
+    this.member.connections.closeAll();
+    this.node.shareFile();
+  }
+
   private etcd(words: readonly string[]) {
     this.signal.throwIfAborted();
-    return runEtcd(this.host, this.processes, this.tls, [this.program, ...words]);
+    return runEtcd(this.host, this.processes, [this.program, ...words]);
   }
 
   /** Runs etcd once. @throws an error that stops the machine. */
@@ -193,8 +201,8 @@ export class MachineRun {
     const { host, member } = this;
     const flags = await (this.salvages ? this.salvage() : member.prepare());
     host.releasePorts("etcd");
-    const { status, panic } = await this.etcd(etcdArguments(host, flags));
-    if (this.processes.stopping) return;
+    const { status, panic, wasStopped } = await this.etcd(etcdArguments(host, flags));
+    if (this.processes.stopping || wasStopped) return;
     if (this.salvages && status !== null && !panic.startsWith(panics.transient))
       throw new StrongroomError("RECOVERY_SALVAGE_FAILED", panic || `exit status ${status}`);
     if (panic.startsWith(panics.outdated)) host.update({ state: "outdated" });

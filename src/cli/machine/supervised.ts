@@ -29,12 +29,14 @@ import type { CliContext } from "../context.ts";
 import type { StopRequest } from "../serve/stop.ts";
 import { settingsOf } from "../settings/read.ts";
 import type { Settings } from "../settings/resolve.ts";
+import { EtcdConnections } from "./etcd-connections.ts";
 import { Link, type NodeCalls, type NodeOrders, type SupervisorCalls, tlsPaths } from "./link.ts";
 
 const pauseMs = 100;
 
 export class Supervised {
   orders!: NodeOrders;
+  readonly connections = new EtcdConnections();
   private file!: MemberFile;
   /** Shared with every channel to etcd, and changed in place. */
   private readonly endpoints: string[] = [];
@@ -72,6 +74,7 @@ export class Supervised {
   }
 
   private use(file: MemberFile): void {
+    if (this.file?.rollover?.trusted && !file.rollover?.trusted) this.connections.closeAll();
     this.file = file;
     this.endpoints.splice(0, Infinity, ...endpointsOf(file));
   }
@@ -127,6 +130,13 @@ export class Supervised {
       },
       update: (change) => this.link.call("update", change),
       wrap: (kek) => wrapSecret(this.orders.secret, this.file.etcdId, kek),
+      secret: this.orders.secret,
+      canRollOver: this.orders.canRollOver === true,
+      adopt: async (authority) => {
+        await this.link.call("adopt", authority);
+        authority.secret.copy(this.orders.secret);
+      },
+      distrustFormer: () => this.link.call("distrustFormer", null),
     };
   }
 

@@ -156,7 +156,9 @@ function keyRisks({ keyring, nowMs }: RiskFacts): Found {
       name: "single-kek",
       level: "advisory",
       what: "there is only one KEK, so losing it means losing the data and all backups",
-      todo: "add a second --kek that is stored elsewhere, and run `strongroom keys rewrap --add`",
+      todo:
+        "add a second --kek that is stored elsewhere, and run " +
+        "`strongroom keys rewrap --add SPEC`",
     },
     ...active.map(
       ({ purpose }): Risk => ({

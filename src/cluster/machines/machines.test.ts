@@ -112,18 +112,18 @@ test("successor: a certificate stops only the clusters that its own has replaced
   const third = recovered(second, 3);
   const certificate = certificateWith((key) => successionProofs(third, key));
   const all = [first, second, third, recovered(third, 4), recovered(first, 5)];
-  expect(all.filter((one) => supersedes(certificate, one.secret))).toEqual([first, second]);
+  expect(all.filter((one) => supersedes(certificate, one))).toEqual([first, second]);
 });
 
 test("successor: neither a copied proof nor a stolen member file stops a cluster", () => {
   const second = recovered({ file, secret }, 2);
   const copied = certificateWith(() => successionProofs(second, Buffer.from("another key")));
   const stolen = { ...second, secret: Buffer.alloc(32) };
-  expect(supersedes(copied, secret)).toBe(false);
+  expect(supersedes(copied, { file, secret })).toBe(false);
   expect(
     supersedes(
       certificateWith((key) => successionProofs(stolen, key)),
-      secret,
+      { file, secret },
     ),
   ).toBe(false);
 });
@@ -163,7 +163,7 @@ test("names: a host with two machines, or an empty name, selects none", () => {
   for (const name of ["a", ""]) expect(findMachine(machines, name)).toBeUndefined();
 });
 
-test("removal: neither a needed voter nor the last copy of the data is removed", async () => {
+test("removal: neither a running voter nor the last copy of the data is removed", async () => {
   const removeSpare = vi.fn();
   const node = {
     cluster: { machine: { members: { removeSpare } } },
@@ -172,7 +172,12 @@ test("removal: neither a needed voter nor the last copy of the data is removed",
   };
   const machines = NodeMachines.of({ node, cluster: {} } as never) as NodeMachines;
   const removeFirstOf = (...stores: boolean[]) => {
-    const all = stores.map((hasStore, n) => ({ address: `m${n}:6382`, isVoter: true, hasStore }));
+    const all = stores.map((hasStore, n) => ({
+      address: `m${n}:6382`,
+      isVoter: true,
+      isNodeUp: true,
+      hasStore,
+    }));
     vi.spyOn(machines, "list").mockResolvedValue(all as never);
     return machines.remove("m0");
   };
@@ -181,4 +186,11 @@ test("removal: neither a needed voter nor the last copy of the data is removed",
   expect(removeSpare).not.toHaveBeenCalled();
   await removeFirstOf(true, true, false, false);
   expect(removeSpare).toHaveBeenCalledOnce();
+});
+
+test("lockout: a member list without this machine is not believed", async () => {
+  const replica = { node: { cluster: { machine: {} } }, cluster: { self: { nodeId: "own" } } };
+  const machines = NodeMachines.of(replica as never) as NodeMachines;
+  vi.spyOn(machines, "list").mockResolvedValue([{ nodeId: "other" }] as never);
+  await expect(machines.replaceAuthority(1)).rejects.toThrow("does not list this machine");
 });

@@ -17,6 +17,7 @@ import type {
   MachineStatus,
   Machines,
   MemberFile,
+  RolloverProgress,
 } from "../../replica/api/machine-api.ts";
 import { definePeerCall } from "../../replica/api/peer-call.ts";
 import type { Replica } from "../../replica/replica.ts";
@@ -31,6 +32,7 @@ import { voterCount } from "../../storage/log/etcd/members/plan.ts";
 import { inTime } from "../doctor/examination.ts";
 import { addressOf, peerUrlOf } from "./addresses.ts";
 import { type RespondingNode, reportMachines } from "./report.ts";
+import { advanceRollover } from "./rollover.ts";
 import { encodeToken } from "./token.ts";
 
 /** Longer than the lock of a change that has failed. */
@@ -187,6 +189,14 @@ export class NodeMachines implements Machines {
     return tokenOf(this.replica.node.keeper.document, { ...this.local.file, nodes: this.nodes });
   }
 
+  async replaceAuthority(serialMin: number): Promise<RolloverProgress> {
+    const machines = await this.list();
+    // The list may come from a stolen member, until this machine itself has stopped trusting it.
+    if (!machines.some(({ nodeId }) => nodeId === this.log.self.nodeId))
+      throw new StrongroomError("LOG_UNREACHABLE", "etcd does not list this machine");
+    return advanceRollover(this.replica.node.peers, machines, serialMin);
+  }
+
   /**
    * Removes a machine that `isSpare` from etcd. Its supervisor then stops its node.
    * @returns the machine, or undefined if none has this name.
@@ -196,7 +206,12 @@ export class NodeMachines implements Machines {
     const machines = await this.list();
     const found = findMachine(machines, name);
     if (found === undefined) return undefined;
-    if (found.isVoter && machines.length <= voterCount)
+    // Beside a running node, the member may only be restarting.
+    if (
+      found.isVoter &&
+      found.isNodeUp &&
+      machines.filter((one) => one.isVoter).length <= voterCount
+    )
       throw new StrongroomError("MACHINE_IS_VOTER", found.address);
     requireOtherStore(machines, found);
     const remove = () => this.local.members.removeSpare(peerUrlOf(found.address));

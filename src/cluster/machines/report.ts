@@ -39,7 +39,12 @@ function conditionOf({ isVoter, responds, votes, node }: Observed): MachineCondi
 
 /** @param running - The addresses of the nodes that should respond, according to etcd. */
 export function reportMachines(
-  { voters, learners, nodes: known }: Pick<MemberFile, "voters" | "learners" | "nodes">,
+  {
+    voters,
+    learners,
+    nodes: known,
+    rollover,
+  }: Pick<MemberFile, "voters" | "learners" | "nodes" | "rollover">,
   { endpoints, alarms }: Pick<StorageReport, "endpoints" | "alarms">,
   nodes: readonly RespondingNode[],
   running: readonly string[] = [],
@@ -65,5 +70,5 @@ export function reportMachines(
   const hidden = all.find((one) => one.isVoter && !one.node && running.includes(one.address));
   const ofNode = hidden && `the node at ${hidden.address} is running, but cannot be reached`;
   const problem = hasMajority ? (failoverProblem(all) ?? ofNode ?? ofLog) : "it has no majority";
-  return { machines, hasMajority, failoverProblem: problem };
+  return { machines, hasMajority, failoverProblem: problem, isReplacingAuthority: !!rollover };
 }

@@ -3,7 +3,8 @@
  * returns, it forms its own quorum and accepts writes. The certificates of a recovered cluster
  * therefore carry a proof for each authority that it has replaced, which needs neither a quorum nor
  * a current peer key. Machines ask only the peers that they know, so a recovered test copy cannot
- * stop its original, and silence never prevents a start. See docs/formats/member-file.md.
+ * stop its original, and silence never prevents a start. The same proofs stop a removed machine
+ * that returns after a lockout. See docs/formats/member-file.md.
  * @module
  */
 import { createHmac, type X509Certificate } from "node:crypto";
@@ -13,7 +14,7 @@ import type { MemberFile } from "../../replica/api/machine-api.ts";
 const predecessorsMax = 16;
 
 interface Authority {
-  readonly file: Pick<MemberFile, "predecessors">;
+  readonly file: Pick<MemberFile, "predecessors" | "rollover">;
   readonly secret: Buffer;
 }
 
@@ -44,12 +45,21 @@ export function predecessorsAfter(former: Authority, secret: Buffer): string[] {
   return keys.map((key, n) => mask(key, secret, n).toString("base64")).slice(0, predecessorsMax);
 }
 
-/** The URIs for a machine's certificate. @param publicKey - Its SubjectPublicKeyInfo. */
+/**
+ * The URIs for a machine's certificate. During a rollover, members still have the last authority.
+ * @param publicKey - Its SubjectPublicKeyInfo.
+ */
 export const successionProofs = (authority: Authority, publicKey: Buffer): string[] =>
-  keysOf(authority).map((key) => proofOf(key, publicKey));
+  keysOf(authority)
+    .map((key) => proofOf(key, publicKey))
+    .slice(authority.file.rollover ? 1 : 0);
 
-/** True if the owner of the certificate has replaced the authority with this secret. */
-export function supersedes({ publicKey, subjectAltName }: X509Certificate, secret: Buffer) {
+/** True if the owner of the certificate has replaced an authority that this machine trusts. */
+export function supersedes({ publicKey, subjectAltName }: X509Certificate, own: Authority) {
   const encoded = publicKey.export({ type: "spki", format: "der" });
-  return subjectAltName?.includes(proofOf(derive(secret, "succession"), encoded)) === true;
+  // The survivor of a recovery may not have received the new authority.
+  return [derive(own.secret, "succession"), ...keysOf(own)]
+    .map((key) => proofOf(key, encoded))
+    .slice(0, own.file.rollover?.trusted ? 2 : 1)
+    .some((proof) => subjectAltName?.includes(proof));
 }

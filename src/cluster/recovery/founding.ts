@@ -56,7 +56,8 @@ class Offers {
 }
 
 function obstacleIn({ isLost, hasEntries, hasMembers }: LogCondition): string | null {
-  if (isLost) return "etcd has lost the log, or it is closed: run `strongroom cluster recover`";
+  if (isLost)
+    return "etcd has lost the log, or it is closed: run `strongroom cluster recover --nodes N`";
   if (hasMembers) return "nodes with data are running, but have not written their keys to etcd yet";
   return hasEntries ? "etcd has a log without its keys: start a node that has the data" : null;
 }

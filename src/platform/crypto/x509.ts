@@ -6,6 +6,7 @@
  */
 import {
   createECDH,
+  createHash,
   createHmac,
   createPrivateKey,
   createPublicKey,
@@ -63,6 +64,20 @@ function extension(extnID: string, value: object, critical = false): x509.Extens
 const publicKeyOf = ({ key }: Party): Buffer =>
   createPublicKey(key).export({ type: "spki", format: "der" });
 
+/** All authorities have the same name, so only these tell them apart. RFC 7093, section 2. */
+function keyIdentifiers(subject: Party, issuer: Party): x509.Extension[] {
+  const idOf = (party: Party) =>
+    Uint8Array.from(createHash("sha256").update(publicKeyOf(party)).digest()).buffer;
+  const keyIdentifier = new x509.KeyIdentifier(idOf(issuer));
+  return [
+    extension(x509.id_ce_subjectKeyIdentifier, new x509.SubjectKeyIdentifier(idOf(subject))),
+    extension(
+      x509.id_ce_authorityKeyIdentifier,
+      new x509.AuthorityKeyIdentifier({ keyIdentifier }),
+    ),
+  ];
+}
+
 function certify(subject: Party, issuer: Party, random: Random, extensions: x509.Extension[]) {
   const tbsCertificate = new x509.TBSCertificate({
     version: x509.Version.v3,
@@ -72,7 +87,7 @@ function certify(subject: Party, issuer: Party, random: Random, extensions: x509
     validity: new x509.Validity(always),
     subject: subject.name,
     subjectPublicKeyInfo: AsnConvert.parse(publicKeyOf(subject), x509.SubjectPublicKeyInfo),
-    extensions: new x509.Extensions(extensions),
+    extensions: new x509.Extensions([...extensions, ...keyIdentifiers(subject, issuer)]),
   });
   const signature = sign("sha256", Buffer.from(AsnConvert.serialize(tbsCertificate)), issuer.key);
   const certificate = new x509.Certificate({
@@ -81,6 +96,29 @@ function certify(subject: Party, issuer: Party, random: Random, extensions: x509
     signatureValue: Uint8Array.from(signature).buffer,
   });
   return new X509Certificate(Buffer.from(AsnConvert.serialize(certificate))).toString();
+}
+
+function authorityOf(secret: Uint8Array): Party {
+  const derived = createHmac("sha256", secret).update(labels.etcdAuthority).digest();
+  return partyOf("Strongroom etcd authority", derived);
+}
+
+const certifyAuthority = (subject: Party, issuer: Party, random: Random): string =>
+  certify(subject, issuer, random, [
+    extension(x509.id_ce_basicConstraints, new x509.BasicConstraints({ cA: true }), true),
+    extension(x509.id_ce_keyUsage, new x509.KeyUsage(x509.KeyUsageFlags.keyCertSign), true),
+  ]);
+
+/**
+ * @returns the certificate of the former authority, and one in which it vouches for the next. The
+ *   latter gives the former authority no access to those who trust only the next.
+ */
+export function crossCertify(former: Uint8Array, next: Uint8Array, random: Random) {
+  const issuer = authorityOf(former);
+  return {
+    ca: certifyAuthority(issuer, issuer, random),
+    cross: certifyAuthority(authorityOf(next), issuer, random),
+  };
 }
 
 /**
@@ -93,8 +131,7 @@ export function issueCredentials(
   random: Random,
   urisFor: (publicKey: Buffer) => string[] = () => [],
 ): Credentials {
-  const derived = createHmac("sha256", secret).update(labels.etcdAuthority).digest();
-  const authority = partyOf("Strongroom etcd authority", derived);
+  const authority = authorityOf(secret);
   const own = partyOf("Strongroom machine", random.secret(32, "certificate-key"));
   const names = [
     isIP(host) === 0 ? { dNSName: host } : { iPAddress: host },
@@ -102,10 +139,7 @@ export function issueCredentials(
   ].map((name) => new x509.GeneralName(name));
   const uses = new x509.ExtendedKeyUsage([x509.id_kp_serverAuth, x509.id_kp_clientAuth]);
   return {
-    ca: certify(authority, authority, random, [
-      extension(x509.id_ce_basicConstraints, new x509.BasicConstraints({ cA: true }), true),
-      extension(x509.id_ce_keyUsage, new x509.KeyUsage(x509.KeyUsageFlags.keyCertSign), true),
-    ]),
+    ca: certifyAuthority(authority, authority, random),
     cert: certify(own, authority, random, [
       extension(x509.id_ce_extKeyUsage, uses),
       extension(x509.id_ce_subjectAltName, new x509.SubjectAlternativeName(names)),

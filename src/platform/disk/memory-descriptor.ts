@@ -3,7 +3,15 @@
  * so the file is in shared memory, and loses its name before it gets its contents.
  * @module
  */
-import { closeSync, openSync, statfsSync, unlinkSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  fstatSync,
+  openSync,
+  statfsSync,
+  unlinkSync,
+  writeFileSync,
+  writeSync,
+} from "node:fs";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Random } from "../../base/ports.ts";
 import { isSystemError } from "./path-errors.ts";
@@ -30,4 +38,9 @@ export function memoryDescriptor(text: string, random: Random, folder = "/dev/sh
     if (!isSystemError(cause)) throw cause;
     throw new StrongroomError("MACHINE_UNSUPPORTED", `${folder}: ${cause.code}`, { cause });
   }
+}
+
+/** Pads the ASCII text with empty lines, because a reader could see a truncated file. */
+export function overwriteText(descriptor: number, text: string): void {
+  writeSync(descriptor, text.padEnd(fstatSync(descriptor).size, "\n"), 0);
 }

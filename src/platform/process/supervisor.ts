@@ -103,10 +103,14 @@ export class Supervisor {
   /** Stops the nodes cleanly, and then etcd. */
   async stop(): Promise<void> {
     this.stopping = true;
-    for (const kind of ["node", "etcd"]) {
-      const chosen = [...this.running].filter(([, one]) => one === kind);
-      await Promise.all(chosen.map(([started]) => end(started)));
-    }
+    await this.end("node");
+    await this.end("etcd");
+  }
+
+  /** Stops these processes cleanly. `keep` starts them again, but only after its backoff. */
+  async end(kind: ProcessKind): Promise<void> {
+    const chosen = [...this.running].filter(([, one]) => one === kind);
+    await Promise.all(chosen.map(([started]) => end(started)));
   }
 }
 

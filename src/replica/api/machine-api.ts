@@ -18,7 +18,7 @@ type MachineState =
 /** See docs/formats/member-file.md. */
 export interface MemberFile {
   readonly state: MachineState;
-  /** Identifies the etcd and its authority. A recovery replaces it. */
+  /** Identifies the etcd. A recovery replaces it. */
   readonly etcdId: string;
   /** The authority's secret in base64, by the id of the KEK that has wrapped it. */
   readonly wrapped: Readonly<Record<string, string>>;
@@ -43,8 +43,34 @@ export interface MemberFile {
   readonly replaces?: { readonly name: string; readonly memberId: string; readonly nodeId: string };
   /** The value of `--lost`, if a recovery has created this file. */
   readonly lost?: string;
-  /** An encrypted key for each authority that a recovery has replaced, newest first. */
+  /** An encrypted key for each authority that has been replaced, newest first. */
   readonly predecessors?: readonly string[] | undefined;
+  /** The number of times that a lockout has replaced this etcd's authority. */
+  readonly serial?: number | undefined;
+  /** Set while the authority is being replaced. */
+  readonly rollover?: Rollover | undefined;
+}
+
+/** PEM certificates. */
+interface Rollover {
+  /** The former authority. Empty once no etcd that trusts it is running on this machine. */
+  readonly trusted: string;
+  /** Leads from the current authority to the former one. */
+  readonly chain: string;
+}
+
+export interface NewAuthority extends Pick<MemberFile, "wrapped"> {
+  readonly serial: number;
+  readonly predecessors: readonly string[];
+  readonly secret: Buffer;
+}
+
+export interface RolloverProgress {
+  /** That of the newest authority on any machine, before the step. */
+  readonly serial: number;
+  readonly isDone: boolean;
+  /** What the step has achieved, for the operator. It may be empty. */
+  readonly progress: string;
 }
 
 /** True while the node is expected to find no open log, and to start one with its own data. */
@@ -59,6 +85,13 @@ export interface LocalMachine {
   update(change: Partial<MemberFile>): Promise<void>;
   /** Wraps the authority's secret, and checks that the KEK can unwrap it. @throws KEK_*. */
   wrap(kek: Kek): Promise<string>;
+  readonly secret: Buffer;
+  /** False below a supervisor of 1.0.0-rc.2, which lacks the following calls. */
+  readonly canRollOver: boolean;
+  /** Switches to another authority, and still trusts the former one. It copies the secret. */
+  adopt(authority: NewAuthority): Promise<void>;
+  /** Restarts etcd without the former authority, and closes the connections to all members. */
+  distrustFormer(): Promise<void>;
 }
 
 export interface MachineStatus {
@@ -90,6 +123,8 @@ export interface MachineReport {
   readonly hasMajority: boolean;
   /** Empty if the cluster can lose any one machine. */
   readonly failoverProblem: string;
+  /** True while a lockout is replacing etcd's authority, and after it was interrupted. */
+  readonly isReplacingAuthority: boolean;
 }
 
 export interface Machines {
@@ -97,6 +132,11 @@ export interface Machines {
   list(): Promise<MachineStatus[]>;
   /** The token for `cluster join`. It is as sensitive as a copy of a data directory. */
   token(): string;
+  /**
+   * Takes one step towards an authority with at least this serial number, beside which no machine
+   * trusts another. @throws LOCKOUT_NEEDS_MACHINE, LOG_UNREACHABLE, PEER_UNREACHABLE, KEK_*.
+   */
+  replaceAuthority(serialMin: number): Promise<RolloverProgress>;
 }
 
 /** The reason why the cluster would not survive the loss of a machine, or null if it would. */

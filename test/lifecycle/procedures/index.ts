@@ -7,7 +7,16 @@ import type { Operator } from "../operator.ts";
 import { restore } from "./backup.ts";
 import { changePassword, renewCertificates } from "./credentials.ts";
 import { addGroup, balance } from "./groups.ts";
-import { changeAllKeks, changeKek, erase, lockOut, retire, rewrite, rotate } from "./keys.ts";
+import {
+  changeAllKeks,
+  changeKek,
+  erase,
+  lockOut,
+  retire,
+  rewrite,
+  rotate,
+  stealMachine,
+} from "./keys.ts";
 import { loseEtcd, replaceEtcdMember, replaceNode, restartAll, upgrade } from "./machines.ts";
 import {
   emptyDataDirectory,
@@ -55,6 +64,7 @@ const withOwnEtcd: Procedures = {
   "empty-data-dir": emptyDataDirectory,
   "lose-majority": loseMajority,
   "lose-own-etcd": loseOwnEtcd,
+  "steal-machine": stealMachine,
   "change-all-keks": changeAllKeks,
 };
 

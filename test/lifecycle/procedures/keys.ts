@@ -6,11 +6,12 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { openKek } from "../../../src/crypto/kek/open.ts";
 import type { KeyInfo, KeyringInfo } from "../../../src/replica/api/key-api.ts";
+import { Thief } from "../../support/thief.ts";
 import { adminOf, type Cluster, type Node } from "../cluster.ts";
 import type { Operator } from "../operator.ts";
 import { forOldTimelines } from "./backup.ts";
 import { restartAll } from "./machines.ts";
-import { replaceAuthority } from "./own-etcd.ts";
+import { failOne, fileOf, joinMachine } from "./own-etcd.ts";
 
 const needsAll = /KEY_NODE_DOWN/;
 const keyringAt = async (node: Node) => (await adminOf(node).status()).keyring;
@@ -37,7 +38,11 @@ async function replaceKeys(operator: Operator, purposes: readonly Purpose[], lin
   const before = new Map<number, KeyringInfo>();
   for (const group of cluster.groups)
     before.set(group, await keyringAt(await cluster.leaderOf(group)));
-  const printed = await operator.change(line, { notYet: /LOCKOUT_REFUSED.*is not responding/ });
+  const printed = await operator.change(line, {
+    notYet: /LOCKOUT_REFUSED.*is not responding/,
+    needsAll: /LOCKOUT_NEEDS_MACHINE/,
+    ...(cluster.hasOwnEtcd && line.includes("lockout") && { lastsMs: 20_000 }),
+  });
   for (const [group, old] of before)
     await requireKeyrings(cluster, group, `a new ${purposes} key is active`, ({ active }) =>
       purposes.every((purpose) => active[purpose] > old.active[purpose]),
@@ -123,16 +128,39 @@ export async function lockOut(operator: Operator): Promise<void> {
   const { cluster } = operator;
   const leaked = await idOf(cluster.keks[0]);
   const down = cluster.stopped;
+  const file = cluster.hasOwnEtcd ? fileOf(cluster.running[0]) : null;
+  const thief = file && (await Thief.of(file, cluster.keks[0]));
   await changeKek(operator);
-  // The removal of a KEK needs every node, but the lockout does not.
+  // The removal of a KEK needs every node, but the replacement of the data keys does not.
   for (const node of down) await cluster.stop(node);
   const line = `keys lockout --leaked ${leaked} --json`;
   const { tokens } = JSON.parse(await replaceKeys(operator, ["storage", "log", "peer"], line));
-  if (cluster.hasOwnEtcd) return replaceAuthority(operator);
+  if (file !== null) return thief?.requireShutOut(file.voters);
   for (const { group, token } of tokens)
     for (const node of cluster.nodes)
       if (node.group === group && (node.token !== undefined || down.includes(node)))
         node.token = token;
+}
+
+/** The procedure of stolen-machine.md. */
+export async function stealMachine(operator: Operator): Promise<void> {
+  const { cluster } = operator;
+  const stolen = await failOne(operator);
+  const leaked = await Promise.all(cluster.keks.map(idOf));
+  const thief = await Thief.of(fileOf(stolen), cluster.keks[0]);
+  await cluster.destroy([stolen]);
+  const others = cluster.nodes.map((node) => fileOf(node).address);
+  await operator.change(`cluster remove ${stolen.id}`, { alreadyDone: /CLUSTER_NODE_UNKNOWN/ });
+  await changeKek(operator);
+  await changeKek(operator);
+  await thief.enter(others);
+  await replaceKeys(
+    operator,
+    ["storage", "log", "peer"],
+    `keys lockout --leaked ${leaked.join(" ")}`,
+  );
+  await thief.requireShutOut(others);
+  await joinMachine(operator, cluster.add(0));
 }
 
 export async function erase(operator: Operator): Promise<void> {

@@ -12,7 +12,7 @@ import { type Cluster, etcdDirOf, type Node } from "../cluster.ts";
 import type { Operator } from "../operator.ts";
 
 const remove = (path: string): void => rmSync(path, { recursive: true });
-const fileOf = (node: Node): MemberFile =>
+export const fileOf = (node: Node): MemberFile =>
   JSON.parse(readFileSync(join(etcdDirOf(node), "member.json"), "utf8")).file;
 
 async function setUp(operator: Operator, at: Node, line: string): Promise<void> {
@@ -22,7 +22,7 @@ async function setUp(operator: Operator, at: Node, line: string): Promise<void> 
   await operator.cluster.start([at]);
 }
 
-async function joinMachine(operator: Operator, node: Node, old?: Node): Promise<void> {
+export async function joinMachine(operator: Operator, node: Node, old?: Node): Promise<void> {
   const token = (await operator.run("cluster token")).trim();
   const replace = old ? ` --replace ${operator.choices.of([old.id, old.host])}` : "";
   await setUp(operator, node, `join ${token}${replace}`);
@@ -43,7 +43,7 @@ export async function initCluster(operator: Operator, at: Node): Promise<void> {
 }
 
 /** Kills a machine, unless one is down already, because the cluster cannot lose two. */
-async function failOne(operator: Operator): Promise<Node> {
+export async function failOne(operator: Operator): Promise<Node> {
   const { cluster } = operator;
   const node = cluster.stopped[0] ?? (await operator.pick());
   await cluster.kill([node]);
@@ -114,12 +114,6 @@ async function stopLeaderLast(cluster: Cluster) {
   const others = cluster.nodes.filter((node) => node !== leader);
   for (const node of [...others, leader]) await cluster.stop(node);
   return { leader, others };
-}
-
-/** The last step of a lockout. */
-export async function replaceAuthority(operator: Operator): Promise<void> {
-  const { leader, others } = await stopLeaderLast(operator.cluster);
-  await recoverOn(operator, leader, others);
 }
 
 /** All machines lose etcd's files, and perhaps their member files too. */

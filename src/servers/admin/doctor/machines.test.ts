@@ -1,8 +1,12 @@
 // Goal: the operator of a cluster with its own etcd learns whether it can lose a machine, and gets
 // only advice that applies to machines.
 import { expect, test } from "vitest";
+import { requirePlace } from "../../../cli/machine/join-checks.ts";
+import { NodeMachines } from "../../../cluster/machines/machines.ts";
 import { reportMachines } from "../../../cluster/machines/report.ts";
+import { keepAliveTime } from "../../../platform/process/scheduler.ts";
 import type { StorageReport } from "../../../storage/log/cluster-log.ts";
+import { isSpare } from "../../../storage/log/etcd/members/plan.ts";
 import { etcdProblems } from "./etcds.ts";
 
 /** Each string lists hosts by their letters. */
@@ -49,4 +53,57 @@ test.each<[string, Situation, boolean, RegExp]>([
   const found = examine(situation);
   expect(found).toEqual({ canLose, text: expect.stringMatching(advice) });
   expect(found.text).not.toMatch(/etcd|quota/);
+});
+
+const subsetsOf = (hosts: string): string[] =>
+  [...hosts].reduce((all, host) => all.flatMap((one) => [one, one + host]), [""]);
+
+/** Runs the checks of the command that a line recommends. @returns false if it names none. */
+async function follow(line: string, { voters, learners, voting, nodes }: typeof healthy) {
+  const [, isStopped, removed] =
+    /(stop it, and )?run `strongroom cluster remove (.)/.exec(line) ?? [];
+  const machines = [...voters, ...learners].map((host) => {
+    const isNodeUp = nodes.includes(host) && !(isStopped && host === removed);
+    const isVoter = voters.includes(host);
+    const isMemberUp = isVoter ? voting.includes(host) : isNodeUp;
+    const names = { address: `${host}:6382`, memberId: host, nodeId: host };
+    return { ...names, isVoter, isMemberUp, isNodeUp, hasStore: isNodeUp };
+  });
+  if (line.includes("cluster join")) {
+    const replace = /--replace (.)/.exec(line)?.[1];
+    requirePlace({ machines, historyId: "" }, { address: "new:6382", replace, data: null });
+  }
+  if (removed === undefined) return line.includes("cluster join");
+  const listed = machines.map(
+    (one) => ({ isLearner: !one.isVoter, isUp: one.isMemberUp }) as never,
+  );
+  const leaving = listed[(voters + learners).indexOf(removed)];
+  const members = { removeSpare: async () => expect(isSpare(listed, leaving)).toBe(true) };
+  const node = { ...keepAliveTime, cluster: { machine: { members } } };
+  const real = NodeMachines.of({ node, cluster: {} } as never) as NodeMachines;
+  await Object.assign(real, { list: async () => machines }).remove(removed);
+  return true;
+}
+
+test.each([
+  ["a", "b"],
+  ["a", "bc"],
+  ["ab", ""],
+  ["ab", "c"],
+  ["abc", ""],
+  ["abc", "d"],
+  ["abcd", ""],
+])("machines: with voters %s and learners '%s', no advice is refused", async (voters, learners) => {
+  let followed = 0;
+  for (const others of subsetsOf(voters.slice(1)))
+    for (const nodes of subsetsOf(voters.slice(1) + learners)) {
+      const voting = 2 * (others.length + 1) > voters.length ? `a${others}` : "";
+      const situation = { ...healthy, voters, learners, voting, nodes: `a${nodes}` };
+      for (const line of examine(situation).text.split("\n")) {
+        const result = await follow(line, situation).catch(String);
+        expect(result, `${JSON.stringify(situation)}: ${line}`).toBeTypeOf("boolean");
+        followed += Number(result);
+      }
+    }
+  expect(followed).toBeGreaterThan(0);
 });

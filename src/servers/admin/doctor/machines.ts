@@ -19,8 +19,10 @@ export function failoverVerdict({ failoverProblem }: MachineReport): string {
 }
 
 function problemOf({ address, isVoter, condition }: Machine, all: readonly Machine[]): string[] {
-  const isNeeded = isVoter && all.filter((one) => one.isVoter).length <= voterCount;
-  const ifGone = isNeeded ? replace(address) : `run \`strongroom cluster remove ${address}\``;
+  const first = condition === "down" ? "" : "stop it, and ";
+  const remove = `${first}run \`strongroom cluster remove ${address}\``;
+  // A fourth machine has already taken the place that a replacement would need.
+  const ifGone = isVoter && all.length <= voterCount ? replace(address) : remove;
   const texts: Record<MachineCondition, string | null> = {
     up: null,
     joining: null,
@@ -63,6 +65,11 @@ export function machineProblems(
       : "do not stop or restart a working machine until this is resolved";
   const found = failoverProblem === "" ? [] : [`${failoverVerdict(report)}: ${todo}`];
   found.push(...machines.flatMap((one) => problemOf(one, machines)));
+  if (report.isReplacingAuthority)
+    found.push(
+      "a lockout has not finished, so a stolen machine may still reach the cluster's log: unless " +
+        "it is running, repeat `strongroom keys lockout --leaked KEK`",
+    );
   const freeing = "keep at least two nodes running and check their disks, so that they can trim it";
   if (alarms.some(({ kind }) => kind === "NOSPACE"))
     found.push(`the cluster's log is full, so all writes are refused: ${freeing}`);

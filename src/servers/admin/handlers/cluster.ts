@@ -42,6 +42,7 @@ type Clustering = Pick<
   | "checkHome"
   | "removeGroup"
   | "assignSlots"
+  | "replaceAuthority"
   | "syncUsers"
   | "moveSlots"
 >;
@@ -85,6 +86,12 @@ export function clusterHandlers(
     assignSlots: async (request) => {
       const assign = () => clusterOf(backend).assignSlots();
       const { applied, value } = await changes.local(request, "free", assign);
+      return { applied, ...value };
+    },
+    replaceAuthority: async (request) => {
+      const step = async () =>
+        clusterOf(backend).machines?.replaceAuthority(request.serialMin) ?? { isDone: true };
+      const { applied, value } = await changes.local(request, "free", step);
       return { applied, ...value };
     },
     syncUsers: async (request) => {

@@ -52,11 +52,14 @@ test.each([
 });
 
 test.each([
-  ["A B C-", ""],
-  ["A B C- d", "d"],
+  ["A B C-", "c"],
+  ["A B- C-", ""],
+  ["A B- c", "c"],
+  ["A B C- D-", ""],
+  ["A B C- d", "c,d"],
   ["A B C D", ""],
   ["A B C D-", "d"],
-])("remove: only a learner or a dead fourth voter may leave %s", (list, expected) => {
+])("remove: only a learner or a dead voter beside a majority may leave %s", (list, expected) => {
   const members = list.split(" ").map(member);
   expect(members.flatMap((one) => (isSpare(members, one) ? [one.id] : [])).join()).toBe(expected);
 });

@@ -43,12 +43,13 @@ export type JoinStep =
   | { readonly kind: "full"; readonly deadLearner: ListedMember | undefined };
 
 /**
- * True for a member that may leave without a replacement: a learner, or a dead fourth voter, which
- * is left if a machine fails just before it has completed a replacement.
+ * True for a member that may leave without a replacement: a learner, or a dead voter beside a
+ * working majority, which is then also a majority of the remaining voters.
  */
 export function isSpare(members: readonly ExaminedMember[], one: ExaminedMember): boolean {
-  const voters = members.filter(({ isLearner }) => !isLearner).length;
-  return one.isLearner || (voters > voterCount && !one.isUp);
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const working = voters.filter(({ isUp }) => isUp);
+  return one.isLearner || (!one.isUp && 2 * working.length > voters.length);
 }
 
 export function nextJoinStep(members: readonly ExaminedMember[], joiner: Joiner): JoinStep {

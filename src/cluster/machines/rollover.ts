@@ -1,0 +1,144 @@
+/**
+ * Replaces etcd's certificate authority while the cluster runs. All machines adopt the new one,
+ * then restart their members in turn without the former one, and finally finish. Each step follows
+ * from the member files alone, so any node can continue after an interruption. Hazard: an attacker
+ * can use etcd until the last restart, so the secret travels only wrapped, and only between nodes.
+ * See docs/decisions/0470-authority-rollover.md.
+ * @module
+ */
+import { createHmac } from "node:crypto";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { labels } from "../../base/labels.ts";
+import { activeKey } from "../../control/document.ts";
+import { inMemberFileTurn, wrapWith } from "../../key-management/member-files.ts";
+import type {
+  LocalMachine,
+  MachineStatus,
+  NewAuthority,
+  RolloverProgress,
+} from "../../replica/api/machine-api.ts";
+import { definePeerCall } from "../../replica/api/peer-call.ts";
+import { errorAtNode } from "../../replica/api/peers.ts";
+import type { NodeContext } from "../../replica/node-context.ts";
+import type { Replica } from "../../replica/replica.ts";
+import { unwrapSecret, wrapSecret } from "./member-file.ts";
+import { predecessorsAfter } from "./successor.ts";
+
+/** A machine's authority, and the last step that the machine has taken for it. */
+interface Held extends Omit<NewAuthority, "secret"> {
+  /** Derived from the secret. */
+  readonly id: string;
+  readonly phase: "adopted" | "restarted" | "finished";
+}
+
+/** `create` makes the successor of `authority`. */
+type Step =
+  | { readonly kind: "report" }
+  | { readonly kind: "create" | "adopt" | "restart" | "finish"; readonly authority: Held };
+
+const texts = {
+  create: "has created a new certificate authority for etcd",
+  adopt: "has received the new authority",
+  restart: "no longer trusts the old authority",
+  finish: "",
+} as const;
+
+function heldBy({ file, secret }: LocalMachine): Held {
+  const { serial = 0, wrapped, predecessors = [], rollover } = file;
+  const id = createHmac("sha256", secret).update(labels.etcdAuthorityId).digest("hex");
+  const phase = rollover === undefined ? "finished" : rollover.trusted ? "adopted" : "restarted";
+  return { serial, wrapped, predecessors, id, phase };
+}
+
+/** A machine adopts only a newer authority, so concurrent lockouts agree on one. */
+const isNewer = (one: Held, other: Held): boolean =>
+  one.serial === other.serial ? one.id > other.id : one.serial > other.serial;
+
+async function create(node: NodeContext, local: LocalMachine, serial: number): Promise<void> {
+  const { document } = node.keeper;
+  const copies = document.keys.get(activeKey(document, "peer"))?.wrappedKeys ?? [];
+  const kekIds = copies.map(({ kekId }) => kekId);
+  const secret = node.random.secret(32, "authority");
+  try {
+    const wrap: LocalMachine["wrap"] = (kek) => wrapSecret(secret, local.file.etcdId, kek);
+    const { fresh: wrapped } = await wrapWith(node, { wrap }, kekIds);
+    await local.adopt({ serial, wrapped, predecessors: predecessorsAfter(local, secret), secret });
+  } finally {
+    secret.fill(0);
+  }
+}
+
+/** Ignores a step that is outdated, because it is repeated, or another lockout has overtaken it. */
+async function take(node: NodeContext, local: LocalMachine, step: Step): Promise<void> {
+  if (step.kind === "report") return;
+  const { kind, authority } = step;
+  const own = heldBy(local);
+  if (own.id === authority.id) {
+    if (kind === "create" && own.phase === "finished")
+      await create(node, local, authority.serial + 1);
+    if (kind === "restart" && own.phase === "adopted") await local.distrustFormer();
+    if (kind === "finish" && own.phase === "restarted") await local.update({ rollover: undefined });
+  } else if (kind === "adopt" && isNewer(authority, own)) {
+    const { serial, wrapped, predecessors } = authority;
+    const secret = await unwrapSecret({ ...local.file, wrapped }, node.kekSet.keks);
+    await local.adopt({ serial, wrapped, predecessors, secret }).finally(() => secret.fill(0));
+  }
+}
+
+export const rolloverCall = definePeerCall(
+  "authority-rollover",
+  { idempotent: true },
+  async ({ node }: Pick<Replica, "node">, step: Step): Promise<Held> => {
+    const local = node.cluster?.machine;
+    if (local?.canRollOver !== true) throw new StrongroomError("PEER_BEHIND");
+    return inMemberFileTurn(local, async () => {
+      await take(node, local, step);
+      return heldBy(local);
+    });
+  },
+);
+
+type Machine = Pick<MachineStatus, "address" | "nodeId" | "isMemberUp" | "isNodeUp">;
+
+const incomplete = ({ address }: Machine, why: string) =>
+  new StrongroomError("LOCKOUT_NEEDS_MACHINE", `machine ${address} ${why}`);
+
+/** A restart beside a member that is down would cost the majority. */
+function requireUp(machine: Machine): void {
+  const { address, isMemberUp, isNodeUp } = machine;
+  const advice = `start it, or run \`strongroom cluster remove ${address}\``;
+  if (!isMemberUp && !isNodeUp) throw incomplete(machine, `is down; ${advice}`);
+  if (!isMemberUp) throw incomplete(machine, "is waiting for its etcd member");
+  if (!isNodeUp) throw incomplete(machine, "is waiting for its node");
+}
+
+/** `Machines.replaceAuthority`. @param machines - All members of etcd. */
+export async function advanceRollover(
+  peers: Pick<NodeContext["peers"], "atNode">,
+  machines: readonly Machine[],
+  serialMin: number,
+): Promise<RolloverProgress> {
+  const send = (to: Machine, step: Step): Promise<Held> =>
+    peers
+      .atNode({ nodeId: to.nodeId, peerAddress: to.address }, rolloverCall, step)
+      .catch((error) => {
+        if (!isStrongroomError(error, "PEER_BEHIND")) throw errorAtNode(error, to.nodeId);
+        throw incomplete(to, "is starting, or must be upgraded from 1.0.0-rc.2 and restarted");
+      });
+  for (const machine of machines) requireUp(machine);
+  const all = await Promise.all(machines.map((one) => send(one, { kind: "report" })));
+  const authority = all.reduce((one, other) => (isNewer(other, one) ? other : one));
+  const { serial } = authority;
+  const due = [
+    ["adopt", all.findIndex(({ id }) => id !== authority.id)],
+    ["restart", all.findIndex(({ phase }) => phase === "adopted")],
+    ["finish", all.findIndex(({ phase }) => phase === "restarted")],
+    ["create", serial < serialMin ? 0 : -1],
+  ] as const;
+  const next = due.find(([, at]) => at >= 0);
+  if (next === undefined) return { serial, isDone: true, progress: "" };
+  const [kind, at] = next;
+  await send(machines[at], { kind, authority });
+  const progress = texts[kind] && `machine ${machines[at].address} ${texts[kind]}`;
+  return { serial, isDone: false, progress };
+}
