@@ -36,7 +36,8 @@ interface Run {
   last: { readonly line: RunLine; readonly hash: string; readonly place: string } | null;
   /** The lines since the last valid signature, which the next one covers. */
   pending: { readonly line: RunLine; readonly place: string }[];
-  isCovered: boolean;
+  /** The cluster and the node that have signed it, or null without a valid signature. */
+  node: string | null;
   hasSuccessor: boolean;
   /** The hash of each line, by `seq`. */
   readonly hashes: Map<number, string>;
@@ -78,7 +79,7 @@ export class RunVerifier {
     const run: Run = this.runs.get(line.run) ?? {
       last: null,
       pending: [],
-      isCovered: false,
+      node: null,
       hasSuccessor: false,
       hashes: new Map(),
       predecessor: null,
@@ -137,16 +138,16 @@ export class RunVerifier {
     const keys = this.nodes.get(node) ?? new Set<string>();
     this.nodes.set(node, keys);
     const [first] = run.pending;
-    if (!run.isCovered && first.line.seq !== 1)
+    if (run.node === null && first.line.seq !== 1)
       this.lacksEarlier(`${first.place}: the first lines of its run are missing`, keys);
     for (const { line, place } of run.pending.splice(0)) {
       if (Array.isArray(line.after)) {
         this.checkPredecessor(line.after, line, place, keys);
-        this.checkLastLine(run, line.after, place);
+        this.checkLastLine(run, node, line.after, place);
       }
       if (line.key !== undefined) keys.add(line.key);
     }
-    run.isCovered = true;
+    run.node ??= node;
   }
 
   /** @param keys - Those of the node's earlier lines. */
@@ -173,15 +174,17 @@ export class RunVerifier {
     previous.hasSuccessor = true;
   }
 
-  private checkLastLine(run: Run, after: readonly string[], place: string): void {
+  private checkLastLine(run: Run, node: string, after: readonly string[], place: string): void {
     const previous = this.runs.get(after[0]);
     const checkpoint = checkpointIn(after);
     if (previous === undefined || checkpoint === null) return;
     const { seq, hash } = checkpoint;
     const [firstSeq] = previous.hashes.keys();
+    const isOlder = ([id = "", other]: [string | undefined, Run]): boolean =>
+      other.node === node && !after.includes(id);
     if (previous.hashes.get(seq) === hash) run.predecessor = { run: previous, seq };
-    // A missing beginning has already been reported.
-    else if (!(seq < firstSeq))
+    // A missing beginning has already been reported. Only the node's oldest run can lack one.
+    else if (!(seq < firstSeq) || this.runs.entries().some(isOlder))
       this.problems.push(
         `${place}: the previous run wrote ${seq} lines, but the last are missing or were changed`,
       );

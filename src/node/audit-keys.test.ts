@@ -274,6 +274,19 @@ test.each<[string, (lines: string[], sign: Sign) => string[], RegExp]>([
   expect(machine.findings()).toMatch(finding);
 });
 
+test("signed audit log: a key that was locked out cannot hide a later run", async () => {
+  const { machine, sign } = await afterLockout();
+  machine.data = machine.data.fork({ kind: "kept" });
+  const { lines } = await (await machine.run()).run();
+  expect(machine.findings(true)).not.toMatch(/problems|unproven/);
+  for (const node of ["other", undefined]) {
+    // It poses as the end of the hidden run, whose beginning was rotated away.
+    const rest = sign([lines[2]], { run: JSON.parse(lines[7]).run, seq: 99, node });
+    machine.rewrite([...rest, ...lines.toSpliced(7, 4)]);
+    expect(machine.findings(true)).toMatch(/^problems log:10: the previous run wrote 4/);
+  }
+});
+
 test("signed audit log: databases that share a file each have a current key", async () => {
   const { machine } = await afterLockout();
   const other = await new Machine().run();
