@@ -5,10 +5,8 @@
  * @module
  */
 
-import { dirname } from "node:path";
 import type { Disk, Scheduler } from "../base/ports.ts";
 import { AuditChain } from "./chain.ts";
-import { codeOf } from "./event.ts";
 
 /** Maximum size of a file before it is renamed. */
 export const fileBytesMax = 16 * 2 ** 20;
@@ -40,7 +38,7 @@ export class AuditFile {
   private writing = Promise.resolve();
   private busy = false;
   private closed = false;
-  private isNameDurable = false;
+  private isSyncFailing = false;
 
   constructor(options: AuditFileOptions) {
     this.options = options;
@@ -94,7 +92,7 @@ export class AuditFile {
     // A failed write may have left an incomplete line.
     const data = this.failing ? Buffer.concat([Buffer.from("\n"), lines]) : lines;
     try {
-      this.rotate(data.length);
+      if (this.isFull(data.length)) await this.rotate(data.length);
     } catch {
       // For example, the directory belongs to another user. A growing file is better than lost
       // events.
@@ -118,23 +116,24 @@ export class AuditFile {
     );
   }
 
-  /** Rotates the files if the current one has no room for `bytes` more bytes. */
-  private rotate(bytes: number): void {
+  /** True if the file has no room for `bytes` more bytes. */
+  private isFull(bytes: number): boolean {
+    const size = this.options.disk.status(this.options.path)?.bytes ?? 0;
+    return size > 0 && size + bytes > fileBytesMax;
+  }
+
+  private async rotate(bytes: number): Promise<void> {
     const { disk, path } = this.options;
-    const isFull = (): boolean => {
-      const size = disk.status(path)?.bytes ?? 0;
-      return size > 0 && size + bytes > fileBytesMax;
-    };
-    if (!isFull()) return;
+    // Later syncs reach only the new file.
+    await this.syncFile();
     // If another node holds the lock, it rotates the file for both.
     const lock = disk.lock(`${path}.lock`);
     if (lock === null) return;
     try {
-      if (!isFull()) return;
+      if (!this.isFull(bytes)) return;
       for (let n = oldFilesMax - 1; n >= 1; n--)
         if (disk.status(`${path}.${n}`) !== null) disk.rename(`${path}.${n}`, `${path}.${n + 1}`);
       disk.rename(path, `${path}.1`);
-      this.isNameDurable = false;
     } finally {
       lock.remove();
     }
@@ -142,28 +141,21 @@ export class AuditFile {
 
   /** @returns true once all lines so far are durable, or false if they cannot be written now. */
   async sync(): Promise<boolean> {
-    const { disk, path } = this.options;
     await this.writing;
-    if (this.failing) return false;
+    return !this.failing && this.syncFile();
+  }
+
+  private async syncFile(): Promise<boolean> {
+    const { disk, path } = this.options;
     try {
-      const file = disk.open(path, { mode: "read" });
-      try {
-        await new Promise<void>((resolve, reject) =>
-          file.syncAsync((error) => (error === null ? resolve() : reject(error))),
-        );
-      } finally {
-        file.close();
-      }
-      if (!this.isNameDurable) disk.syncDirectory(dirname(path));
-      this.isNameDurable = true;
-      return true;
+      // The node may have no other access to the file than to append.
+      await disk.appendAsync(path, Buffer.alloc(0), "sync");
+      this.isSyncFailing = false;
     } catch (error) {
-      // A node that may only append has to rely on the kernel's own writeback.
-      if (codeOf(error) === "EACCES") return true;
-      // Another process may just have rotated the file.
-      if (codeOf(error) !== "ENOENT") this.options.failed(error as Error, path);
-      return false;
+      if (!this.isSyncFailing) this.options.failed(error as Error, path);
+      this.isSyncFailing = true;
     }
+    return !this.isSyncFailing;
   }
 
   /** Writes the buffer. Lines that cannot be written now are lost. */

@@ -161,6 +161,37 @@ test("audit log: only the code of an error text is recorded", () => {
   expect(placeOf("10.0.0.1:65000")).toEqual({ from: "10.0.0.1", port: 65_000 });
 });
 
+test.each(["append-only", "renamed", "full"])(
+  "audit log: a sync covers a file: %s",
+  async (how) => {
+    const { disk, options } = new World();
+    const file = new AuditFile(options);
+    disk.replaceFile(path, Buffer.alloc(how === "full" ? fileBytesMax - 150 : 0, "\n"));
+    await file.sync();
+    const open = disk.open.bind(disk);
+    disk.open = (name, given) => {
+      if (how === "append-only" && given.mode === "read") disk.fail("open", "EACCES");
+      return open(name, given);
+    };
+    if (how === "renamed") disk.rename(path, `${path}.1`);
+    for (const time of ["first", "second"]) file.add(JSON.stringify({ time }));
+    expect(await file.sync()).toBe(true);
+    const found = disk.fork({ kind: "dropped" });
+    expect(`${textAt(found, `${path}.1`)?.slice(-150)}${textAt(found, path)}`).toMatch(
+      /first.*second/s,
+    );
+  },
+);
+
+test("audit log: syncs that keep failing are reported once", async () => {
+  const { disk, options, failures } = new World();
+  const file = new AuditFile(options);
+  await file.open();
+  disk.fail("sync", "EIO", 2);
+  expect([await file.sync(), await file.sync(), await file.sync()]).toEqual([false, false, true]);
+  expect(failures).toEqual(["EIO"]);
+});
+
 test("audit log: a run is confirmed only once its first line is durable", () =>
   checkDurability({
     disk: new World().disk,

@@ -240,9 +240,10 @@ export interface Disk {
   replaceFileAsync(path: string, data: Uint8Array): Promise<void>;
   /**
    * Appends to the file that currently has this name, and creates it (0600) if it does not exist.
-   * Other processes may append to the same file. Does not sync.
+   * Other processes may append to the same file.
+   * @param sync - Makes the whole file durable, and also its name if the directory is readable.
    */
-  appendAsync(path: string, data: Uint8Array): Promise<void>;
+  appendAsync(path: string, data: Uint8Array, sync?: "sync"): Promise<void>;
   /**
    * Takes an exclusive flock on a file. The kernel releases it when the process ends. Returns null
    * if another process holds it.

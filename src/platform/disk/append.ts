@@ -6,16 +6,28 @@
  */
 import { constants } from "node:fs";
 import { open } from "node:fs/promises";
+import { dirname } from "node:path";
+import { syncDirectoryAsync } from "./replace.ts";
 
 // With O_NONBLOCK, open(2) on a named pipe without a reader fails with ENXIO. Otherwise it would
 // block a thread.
 const flags = constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | constants.O_NONBLOCK;
 
-export async function appendToFile(path: string, data: Uint8Array, mode: number): Promise<void> {
+export async function appendToFile(
+  path: string,
+  data: Uint8Array,
+  mode: number,
+  sync?: "sync",
+): Promise<void> {
   const file = await open(path, flags, mode);
   try {
     await file.writeFile(data);
+    if (sync) await file.datasync();
   } finally {
     await file.close();
   }
+  if (sync)
+    await syncDirectoryAsync(dirname(path)).catch((error) => {
+      if (error.code !== "EACCES") throw error;
+    });
 }

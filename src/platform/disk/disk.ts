@@ -199,8 +199,8 @@ export class NodeDisk implements Disk {
     return replaceFileAsync(path, data, fileMode);
   }
 
-  appendAsync(path: string, data: Uint8Array): Promise<void> {
-    return appendToFile(path, data, fileMode);
+  appendAsync(path: string, data: Uint8Array, sync?: "sync"): Promise<void> {
+    return appendToFile(path, data, fileMode, sync);
   }
 
   lock(path: string, mode?: "existing"): FileLock | null {

@@ -59,7 +59,11 @@ export async function replaceFileAsync(
     await rm(temporary, { force: true }).catch(() => {});
     throw error;
   }
-  const folder = await open(dirname(path), constants.O_RDONLY | constants.O_DIRECTORY);
+  await syncDirectoryAsync(dirname(path));
+}
+
+export async function syncDirectoryAsync(path: string): Promise<void> {
+  const folder = await open(path, constants.O_RDONLY | constants.O_DIRECTORY);
   try {
     await folder.sync();
   } finally {

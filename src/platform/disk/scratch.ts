@@ -129,8 +129,8 @@ export class ScratchDisk implements Disk, Disposable {
     await this.#disk.replaceFileAsync(path, this.#stored(path, data));
   }
 
-  async appendAsync(path: string, data: Uint8Array): Promise<void> {
-    if (!this.#covers(path)) return this.#disk.appendAsync(path, data);
+  async appendAsync(path: string, data: Uint8Array, sync?: "sync"): Promise<void> {
+    if (!this.#covers(path)) return this.#disk.appendAsync(path, data, sync);
     const file = this.open(path, { mode: this.status(path) === null ? "create" : "write" });
     try {
       file.write(data, file.size());

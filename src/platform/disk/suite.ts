@@ -232,7 +232,7 @@ function namesSuite(disk: () => Disk, at: At): void {
     expect(disk().readFile(at("a")).toString()).toBe("one,two");
     expect(disk().status(at("a"))?.mode).toBe(0o600);
     disk().rename(at("a"), at("b"));
-    await disk().appendAsync(at("a"), Buffer.from("three"));
+    await disk().appendAsync(at("a"), Buffer.from("three"), "sync");
     expect(disk().readFile(at("a")).toString()).toBe("three");
     expect(disk().readFile(at("b")).toString()).toBe("one,two");
     await expect(disk().appendAsync(at("none", "a"), Buffer.from("x"))).rejects.toThrow(/ENOENT/);

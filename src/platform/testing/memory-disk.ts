@@ -339,14 +339,16 @@ export class MemoryDisk implements Disk {
     this.replaceFile(path, data);
   }
 
-  async appendAsync(path: string, data: Uint8Array): Promise<void> {
+  async appendAsync(path: string, data: Uint8Array, sync?: "sync"): Promise<void> {
     await this.#later();
     const file = this.open(path, { mode: this.status(path) === null ? "create" : "write" });
     try {
       file.write(data, file.size());
+      if (sync) file.sync();
     } finally {
       file.close();
     }
+    if (sync) this.syncDirectory(dirname(path));
   }
 
   async unlinkInPieces(path: string): Promise<void> {
