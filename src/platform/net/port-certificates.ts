@@ -81,6 +81,8 @@ export class PortCertificates {
   paths: CertificatePaths;
   /** The certificate in use, in PEM format. It is "" until a port is attached. */
   certificate = "";
+  /** Called when the connections of a removed authority have been closed. */
+  onRevoked = (): void => {};
   private readonly options: Options;
   /** With their names, such as "admin port". */
   private readonly ports = new Map<TlsPort, string>();
@@ -192,6 +194,7 @@ export class PortCertificates {
     // The client that has sent CONFIG SET gets its reply first.
     setImmediate(() => {
       for (const port of this.ports.keys()) port.closeUntrusted(isTrusted);
+      this.onRevoked();
     });
   }
 }

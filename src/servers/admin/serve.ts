@@ -177,6 +177,8 @@ class AdminRouter {
     tls?.onChange((pem) => {
       this.#isOwnName = hostCheck({ host, certificate: Buffer.from(pem), publicUrl });
     });
+    // A certificate can be exchanged for a session, which then needs no certificate.
+    if (tls !== undefined) tls.onRevoked = () => this.#sessions.endAll();
     this.#publicUrl = publicUrl ?? null;
     this.#files = consoleFiles(publicUrl?.pathname ?? "/");
     this.#progress = options.progress ?? (() => "");

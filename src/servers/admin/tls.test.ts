@@ -1,15 +1,18 @@
 // Goal: with TLS, a client certificate from the CA replaces the token, and no other certificate
 // does. The token is only sent to the right server.
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { request } from "node:https";
 import { connect } from "node:net";
+import { json } from "node:stream/consumers";
+import { setImmediate } from "node:timers/promises";
 import { connect as connectTls, type TLSSocket } from "node:tls";
 import { Code, ConnectError, createClient } from "@connectrpc/connect";
 import { createGrpcTransport } from "@connectrpc/connect-node";
 import { afterEach, expect, test } from "vitest";
 import type { StrongroomError } from "../../base/errors.ts";
 import { AdminService } from "../../proto/strongroom/admin/v1/admin_pb.ts";
-import { type AdminTarget, connectAdmin, findNode } from "./client.ts";
+import { type AdminTarget, connectAdmin, createLoginToken, findNode } from "./client.ts";
 import { listenerLimits } from "./http-server.ts";
 import { readRunFile, writeRunFile } from "./run-file.ts";
 import { adminCertificates } from "./serve.ts";
@@ -75,6 +78,31 @@ test("tls: the certificate of a proxy does not make its clients operators", asyn
     });
   expect(await statusWith({})).toBe(200);
   expect(await statusWith({ "x-forwarded-for": "192.0.2.1" })).toBe(401);
+});
+
+test("tls: console logins do not outlast an authority", async () => {
+  const certificates = adminCertificates(mutual.paths);
+  port = await openTestPort({ tls: certificates });
+  const { url } = port;
+  const call = async (method: string, body: object, { at = "/", cookie = "" } = {}) => {
+    const headers = { "content-type": "application/json", origin: url, cookie };
+    const options = { ca, headers, method: "POST", agent: false };
+    const sent = request(`${url}${at}strongroom.admin.v1.${method}`, options);
+    const [answer] = await once(sent.end(JSON.stringify(body)), "response");
+    const { path = "" } = (await json(answer)) as { path?: string };
+    const given = String(answer.headers["set-cookie"]).split(";")[0];
+    return { isAccepted: answer.statusCode === 200, at: path, cookie: given };
+  };
+  const link = async () => ({ token: (await createLoginToken({ url, ca, ...operator })).token });
+  const session = await call("SessionService/LogIn", await link());
+  for (const authority of ["ca", "outsider"]) {
+    const unused = await link();
+    certificates.replace({ ...files, ca: path(authority) });
+    await setImmediate();
+    const isKept = authority === "ca";
+    expect((await call("AdminService/GetCapability", {}, session)).isAccepted).toBe(isKept);
+    expect((await call("SessionService/LogIn", unused)).isAccepted).toBe(isKept);
+  }
 });
 
 test("tls: without a client CA, certificates are ignored", async () => {

@@ -119,6 +119,12 @@ export class Sessions {
     this.#sessions.delete(digest(session.path));
   }
 
+  /** Also invalidates the unused tokens. */
+  endAll(): void {
+    this.#sessions.clear();
+    this.#tokens.clear();
+  }
+
   /** Logs out users who were deleted or disabled, or whose passwords have changed. */
   review(): void {
     for (const session of this.#sessions.values()) this.#isValid(session);
