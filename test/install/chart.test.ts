@@ -184,7 +184,12 @@ test("chart: only a new installation with several groups starts in cluster mode"
 
 test("chart: groups can use existing etcds, each with its own certificate", () => {
   const home = "etcd.homes.1.endpoints={https://b:1},etcd.homes.1.tlsSecret=b";
-  const sets = setsOf(groupsOf(`cluster.groups=3,etcd.endpoints={https://a:1},${home}`));
+  const values = `cluster.groups=3,etcd.endpoints={https://a:1},${home}`;
+  expect(() => groupsOf(values)).toThrow(/Set etcd.tlsSecret, or etcd-ca/);
+  const first = `${values},config=etcd-ca /ca.pem`;
+  expect(() => groupsOf(first)).toThrow(/or directory-etcd-ca/);
+  const second = "env[0].name=STRONGROOM_DIRECTORY_ETCD_CA,env[0].value=/ca.pem";
+  const sets = setsOf(groupsOf(`${first},${second}`));
   const found = Object.values(sets).map(variablesOf);
   expect(found.map((one) => [one.ETCD, one.DIRECTORY_ETCD, "ETCD_KEY" in one])).toEqual([
     ["https://a:1", undefined, false],

@@ -82,7 +82,7 @@ etcd:
   # The beginning of the keys in etcd. Default: /strongroom/NAMESPACE/NAME.
   root: ""
   # A Secret with ca.crt, tls.crt and tls.key. Default for the chart's own etcd: a hook creates
-  # one. Default for an existing etcd: no client certificate, and the default authorities.
+  # one. For an existing etcd without client certificates, set `etcd-ca` in `config` instead.
   tlsSecret: ""
   image:
     repository: localhost/strongroom-etcd

@@ -55,6 +55,15 @@ data: { cluster-enabled: "yes" }
 {{- $home := include "strongroom.etcdOf" (list . $group) | fromJson }}
 {{- $hasDirectory := and .Values.cluster.enabled (ne (toJson $home) (toJson $directory)) }}
 {{- $etcdSecrets := dict "etcd" (and .Values.cluster.enabled $home.tlsSecret) "directory-etcd" (and $hasDirectory $directory.tlsSecret) }}
+{{- range $setting, $etcd := dict "etcd-ca" (and .Values.cluster.enabled $home) "directory-etcd-ca" (and $hasDirectory $directory) }}
+{{- $variable := print "STRONGROOM_" (upper $setting | replace "-" "_") }}
+{{- $mayBeSet := or $.Values.envFrom (contains $variable (toJson $.Values.env)) (regexMatch (printf "(?im)^\\s*(%s|include)\\s" $setting) ($.Values.config | default "")) }}
+{{- with $etcd }}
+{{- if and (contains "https://" (toJson .endpoints)) (not .tlsSecret) (not $mayBeSet) }}
+{{- fail (printf "The nodes need the authority that verifies %s; nothing was changed. Set etcd.tlsSecret, or %s in config" (first .endpoints) $setting) }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- $claims := dict "data" .Values.persistence }}
 {{- if include "strongroom.hasStateVolume" (list . (print $name $suffix)) }}
 {{- $_ := set $claims "state" .Values.statePersistence }}
