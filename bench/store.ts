@@ -56,6 +56,8 @@ function indexRows(): StoreBenchRow[] {
 }
 
 const keys = {
+  opaque: true,
+  wrapped: () => [{ kekId: "bench", bytes: Buffer.alloc(60) }],
   active: () => ({ keyId: 1, node16: 1, epoch: 1 }),
   signing: () => ({ keyId: 1, sealed: true }),
   derive: () => Buffer.alloc(32, 1),

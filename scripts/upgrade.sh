@@ -1,9 +1,8 @@
 #!/bin/sh
-# `npm run test:upgrade -- --help`: upgrades databases from the real 1.0.0-rc.1 under load. Needs
+# `npm run test:upgrade -- --help`: upgrades databases from a real, older release under load. Needs
 # Linux, OpenSSL 3, and the repository's history.
 set -eu
 here=$(dirname -- "$0")
-sh "$here/first-release.sh" >/dev/null
 sh "$here/install.sh" --tools
 sh "$here/build.sh"
 sh "$here/etcd.sh"

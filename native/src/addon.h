@@ -30,7 +30,7 @@ static inline void put64(uint8_t *at, uint64_t word) {
   memcpy(at, &word, sizeof word);
 }
 
-enum key_kind { KEY_AEAD = 1, KEY_MAC = 2, KEY_TLS = 3 };
+enum key_kind { KEY_AEAD = 1, KEY_MAC = 2, KEY_TLS = 3, KEY_XTS = 4 };
 
 /* A key of any kind. JavaScript refers to it by its index in `keys`, never by its address. */
 struct key {
@@ -109,6 +109,9 @@ napi_value aead_open(napi_env env, napi_callback_info info);
 napi_value aead_open_many(napi_env env, napi_callback_info info);
 napi_value aead_derive_nonce(napi_env env, napi_callback_info info);
 napi_value aead_derive_nonces(napi_env env, napi_callback_info info);
+napi_value xts_new(napi_env env, napi_callback_info info);
+napi_value xts_encrypt(napi_env env, napi_callback_info info);
+napi_value xts_decrypt(napi_env env, napi_callback_info info);
 napi_value mac_new(napi_env env, napi_callback_info info);
 napi_value mac_sign(napi_env env, napi_callback_info info);
 napi_value mac_sign_many(napi_env env, napi_callback_info info);

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 /* Must match src/platform/native/native.ts, which refuses an addon of another version. */
-#define ADDON_VERSION 27
+#define ADDON_VERSION 28
 
 static void state_free(napi_env env, void *data, void *hint) {
   (void)env;
@@ -33,6 +33,7 @@ NAPI_MODULE_INIT() {
       {"sealFrom", aead_seal_from},
       {"deriveNonce", aead_derive_nonce}, {"deriveNonces", aead_derive_nonces},
       {"open", aead_open},         {"openMany", aead_open_many},
+      {"xts", xts_new},            {"xtsEncrypt", xts_encrypt}, {"xtsDecrypt", xts_decrypt},
       {"mac", mac_new},            {"sign", mac_sign},        {"signMany", mac_sign_many},
       {"dispose", key_dispose},    {"pread", io_pread},       {"preadMany", io_pread_many},
       {"preadCached", io_pread_cached}, {"fetch", io_fetch},

@@ -83,7 +83,7 @@ export const alarmMessages = {
   resync:
     "the node is reloading its data, or copying it from another node, to get past a failed entry",
   "rewrite-damaged": "a key rewrite is paused because of corrupted segments",
-  "rewrite-failed": "a rewrite cannot remove the last files of its key; the node will retry",
+  "rewrite-failed": "a rewrite cannot start, or remove its key's last files; the node will retry",
   "rotation-failed": "a key rotation failed",
   "scrub-failed": "the scrubber cannot read the store, or cannot record its position",
   "search-index-discarded": "a search index was discarded on this node, and its queries now fail",

@@ -38,6 +38,12 @@ const featureLevels = {
   "stream-backlog-skipping": 2,
   /** All nodes obey `cluster-enabled no`, so a group can look like one standalone server. */
   "standalone-identity": 3,
+  /** Encrypted segments and their hint files have an outer layer, which hides their structure. */
+  "opaque-store": 3,
+  /** An encrypted command batch ends with zeros, which hide its exact length. */
+  "padded-entries": 3,
+  /** An erasure resets the WATCH filter, which holds bits of the names of deleted keys. */
+  "erased-watch-filter": 3,
 } as const;
 
 export type Feature = keyof typeof featureLevels;
@@ -59,6 +65,9 @@ const summaries: Readonly<Record<Feature, string>> = {
   "search-svs-vamana": "languages and other new index options",
   "search-hybrid": "FT.HYBRID over several groups",
   "standalone-identity": "standalone mode for a cluster",
+  "opaque-store": "files that hide their structure",
+  "erased-watch-filter": "erasure of the WATCH filter",
+  "padded-entries": "files that hide their structure",
 };
 
 /** Describes the changes that a database at this level lacks. */
@@ -74,6 +83,8 @@ export interface Features {
 
 export const hasFeature = (level: number, feature: Feature): boolean =>
   featureLevels[feature] <= level;
+
+export const levelOf = (feature: Feature): number => featureLevels[feature];
 
 export const featuresAt = (level: number): Features => ({
   has: (feature) => hasFeature(level, feature),

@@ -9,6 +9,7 @@
 export const labels = {
   /** Followed by `storage`, `log`, or `mac/` and a kind, in the `info` of HKDF. */
   subkey: "strongroom/1/",
+  outerLayer: "strongroom/1/outer",
   controlEntry: "strongroom/1/control\0",
   keyringFile: "strongroom/1/sidecar\0",
   keyringDocument: "strongroom/1/document\0",

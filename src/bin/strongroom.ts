@@ -248,12 +248,12 @@ const parts: Parts<StrongroomNode & ServedNode> = {
     await supervised?.ready();
     return listening;
   },
-  verifyDirectory: async (settings, keks, disk) => {
+  verifyDirectory: async (settings, keks, disk, first) => {
     const { random } = context;
     const { loadPrimitives } = await import("../platform/crypto/primitives.ts");
     const { verifyDirectory } = await import("../node/verify/directory.ts");
     const deps = { disk, random, primitives: loadPrimitives(), stateDir: settings["state-dir"] };
-    return verifyDirectory(deps, settings["data-dir"], keks);
+    return verifyDirectory(deps, settings["data-dir"], keks, first);
   },
   convertDirectory: async (how, settings) => {
     const { convertDirectory } = await import("../node/open.ts");

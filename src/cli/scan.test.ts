@@ -18,7 +18,9 @@ afterEach(() => rmSync(directory, { recursive: true }));
 
 function found(content: Buffer): string[] {
   writeFileSync(join(directory, "file"), content);
-  return scanDirectory(disk, directory, patternsOf([text])).findings.map((one) => one.form);
+  return scanDirectory(disk, directory, patternsOf([text]), { of: () => null }).findings.map(
+    (one) => one.form,
+  );
 }
 
 const around = (bytes: Buffer) => Buffer.concat([Buffer.alloc(5000, 7), bytes, Buffer.alloc(9)]);
@@ -51,7 +53,9 @@ test("scan: follows links, but visits each folder once", () => {
     symlinkSync(other, join(directory, "log"));
     symlinkSync(directory, join(other, "back"));
     symlinkSync(join(directory, "none"), join(directory, "dangling"));
-    const { files, findings } = scanDirectory(disk, directory, patternsOf([text]));
+    const { files, findings } = scanDirectory(disk, directory, patternsOf([text]), {
+      of: () => null,
+    });
     expect(files).toBe(1);
     expect(findings.map(({ path }) => path)).toEqual([join("log", "linked")]);
   } finally {
@@ -72,7 +76,9 @@ test("scan: searches the names of files and folders, and reports the place", () 
   mkdirSync(join(directory, `sub-${text}`));
   writeFileSync(join(directory, `sub-${text}`, "empty"), "");
   writeFileSync(join(directory, "file"), `123${text}`);
-  const { files, findings } = scanDirectory(disk, directory, patternsOf(["unseen", text]));
+  const { files, findings } = scanDirectory(disk, directory, patternsOf(["unseen", text]), {
+    of: () => null,
+  });
   expect(files).toBe(2);
   expect(findings).toEqual([
     { text: 2, form: "raw", path: "file", offset: 3 },

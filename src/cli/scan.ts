@@ -4,9 +4,12 @@
  * compressed, for example.
  * @module
  */
+
 import { join, relative } from "node:path";
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk } from "../base/ports.ts";
+import { pieceEnd, pieceStart } from "../formats/files/outer-layer.ts";
+import type { OuterLayer, OuterLayers } from "../node/verify/outer-layers.ts";
 
 /** One search string in one encoding. */
 interface Pattern {
@@ -77,20 +80,22 @@ export function patternsOf(texts: readonly string[]): Pattern[] {
   });
 }
 
-/** The first match of each pattern in a file. */
+/** The first match of each pattern in a file, or below its outer layer if one is given. */
 export function scanFile(
   disk: Disk,
   path: string,
   patterns: readonly Pattern[],
+  outer: OuterLayer | null = null,
 ): { pattern: Pattern; offset: number }[] {
   const overlap = Math.max(0, ...patterns.map((pattern) => pattern.bytes.length - 1));
-  const window = Buffer.allocUnsafeSlow(chunkBytes + overlap);
+  const window = Buffer.allocUnsafeSlow(pieceEnd(chunkBytes + overlap));
   const found: { pattern: Pattern; offset: number }[] = [];
   let open = [...patterns];
   const file = disk.open(path, { mode: "read" });
   try {
     for (let position = 0; open.length > 0; position += chunkBytes) {
       const part = window.subarray(0, file.read(window, position));
+      outer?.key.decrypt(part, 0, pieceStart(part.length), outer.position + position);
       open = open.filter((pattern) => {
         const at = part.indexOf(pattern.bytes);
         if (at >= 0) found.push({ pattern, offset: position + at });
@@ -140,14 +145,25 @@ export interface PlaintextScan {
   readonly findings: readonly Finding[];
 }
 
-/** Searches the names and contents of all files below `directory`. */
+function scanBelow(disk: Disk, path: string, patterns: readonly Pattern[], outer: OuterLayer) {
+  try {
+    const inner = patterns.map((one) => ({ ...one, form: `${one.form}, below the outer layer` }));
+    return scanFile(disk, path, inner, outer);
+  } finally {
+    outer.key.dispose();
+  }
+}
+
+/** Searches the names and contents of all files below `directory`, in both of their layers. */
 export function scanDirectory(
   disk: Disk,
   directory: string,
   patterns: readonly Pattern[],
+  layers: Pick<OuterLayers, "of">,
 ): PlaintextScan {
   const findings: Finding[] = [];
   let files = 0;
+  let locked = 0;
   for (const path of filesBelow(disk, directory)) {
     const name = relative(directory, path);
     const add = (pattern: Pattern, offset: number) =>
@@ -155,11 +171,17 @@ export function scanDirectory(
     for (const pattern of patterns) if (Buffer.from(name).includes(pattern.bytes)) add(pattern, -1);
     try {
       for (const { pattern, offset } of scanFile(disk, path, patterns)) add(pattern, offset);
+      const outer = layers.of(path);
+      if (outer === "locked") locked++;
+      else if (outer !== null)
+        for (const { pattern, offset } of scanBelow(disk, path, patterns, outer))
+          add(pattern, offset);
       files++;
     } catch (error) {
       // A running node may delete files during the search.
       if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
     }
   }
-  return { files, findings, notSearched };
+  const inner = `below the outer layer of ${locked} store file(s) that no given KEK opens`;
+  return { files, findings, notSearched: locked === 0 ? notSearched : [...notSearched, inner] };
 }

@@ -3,8 +3,10 @@
  * running a build that supports it. See docs/operations/upgrade.md.
  * @module
  */
+
 import type { Command } from "commander";
 import { StrongroomError } from "../base/errors.ts";
+import { hasFeature } from "../base/feature-level.ts";
 import { change } from "./admin/call.ts";
 import { print } from "./admin/print.ts";
 import { addTarget, clientOf, type Options } from "./admin/target.ts";
@@ -53,6 +55,9 @@ function render({ nodes, level, changed }: Outcome): string[] {
   const older = nodes.filter((one) => one.levelMax < Math.max(...nodes.map((n) => n.levelMax)));
   const lines = [
     changed && `the feature level is now ${level}; older builds can no longer start`,
+    changed &&
+      hasFeature(level, "opaque-store") &&
+      "the nodes rewrite files of an older format in the background; see `strongroom health`",
     !changed && nodes.some((one) => one.level < level) && `\`upgrade\` would raise it to ${level}`,
     older.length > 0 && `a higher level needs a newer build on: ${older.map((n) => n.nodeId)}`,
   ].filter((line) => line !== false);

@@ -1,6 +1,7 @@
 // Goal: a migration to encryption leaves no plaintext on any member or in the shared log, and the
 // group can still take nodes, whichever steps they have missed.
 // @module-tag virtual-time
+
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { proposeChange } from "../control/start.ts";
 import { noStamp } from "../formats/codec/stamp.ts";
@@ -8,6 +9,7 @@ import { replicaOf } from "../node/restore/testing/rig.ts";
 import { fresh, type TestNode } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { until } from "../platform/testing/wait.ts";
+import { bothLayers } from "../storage/store/testing/outer-layer.ts";
 import { closeAll, inStep, leaderOf, recover, TestCluster, untilWaiting } from "./testing/nodes.ts";
 
 const canary = "card-4111";
@@ -37,7 +39,7 @@ beforeEach(async () => {
 afterEach(() => closeAll(opened));
 
 function hasPlaintext(name: string): boolean {
-  const files = (cluster.disks.get(name) as MemoryDisk).contents();
+  const files = bothLayers((cluster.disks.get(name) as MemoryDisk).contents());
   return [...files.values()].some((bytes) => bytes.includes(canary));
 }
 

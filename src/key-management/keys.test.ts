@@ -9,6 +9,7 @@ import { fresh, openTestNode, type TestNode } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { pause } from "../platform/testing/wait.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
+import { bothLayers } from "../storage/store/testing/outer-layer.ts";
 import { Providers } from "./testing/providers.ts";
 
 let drawn = 0;
@@ -38,7 +39,7 @@ function holders(disk: MemoryDisk, bytes: Uint8Array): string[] {
     const text = Buffer.concat([Buffer.alloc(skip), inner]).toString("base64");
     return Buffer.from(text.slice(skip === 0 ? 0 : 4, -4), "latin1");
   });
-  return [...disk.contents()]
+  return [...bothLayers(disk.contents())]
     .filter(([, content]) => [inner, ...forms].some((form) => content.includes(form)))
     .map(([path]) => path);
 }

@@ -7,6 +7,7 @@
 
 import type { Replica } from "../replica/replica.ts";
 import { addErasureJobs } from "./erasure/work.ts";
+import { addFormatRewriteJob } from "./format-rewrite.ts";
 import { addKekCheckJob, addKekRenewalJob, reportMismatch } from "./kek-watch.ts";
 import { addPlaintextPurgeJob } from "./migration.ts";
 import { addRotationJobs, parsePolicy } from "./policy.ts";
@@ -26,7 +27,9 @@ export function startKeyMaintenance(replica: Replica): void {
   if (state.haltedBy === null) replica.rewrites.resume();
   addPurgeJob(replica);
   addPlaintextPurgeJob(replica);
-  addErasureJobs(replica, new KeyRequests(replica));
+  const requests = new KeyRequests(replica);
+  addFormatRewriteJob(requests);
+  addErasureJobs(replica, requests);
 }
 
 /**

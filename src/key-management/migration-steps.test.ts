@@ -1,11 +1,13 @@
 // Goal: no step of the migration to encryption runs before every node is ready for it.
 // Method: each test violates one precondition, and meets all others.
 // @module-tag virtual-time
+
 import { expect, test, vi } from "vitest";
 import { TestGroups } from "../cluster/testing/groups.ts";
 import { closeAll } from "../cluster/testing/nodes.ts";
 import { fresh } from "../node/testing/harness.ts";
 import { until } from "../platform/testing/wait.ts";
+import { bothLayers } from "../storage/store/testing/outer-layer.ts";
 import {
   expectRefused,
   type KeyNode,
@@ -101,5 +103,7 @@ test("enableLog: on return, the log has a new durable epoch and no plaintext", a
   await node.run("set", "last", "CANARY");
   await node.keys.enableLog(fresh());
   expect(node.replica.node.keeper.reread()?.keys.get(2)?.localEpoch).toBe(2);
-  expect([...node.disk.contents().values()].some((file) => file.includes("CANARY"))).toBe(false);
+  expect(
+    [...bothLayers(node.disk.contents()).values()].some((file) => file.includes("CANARY")),
+  ).toBe(false);
 });

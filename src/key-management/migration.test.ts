@@ -9,6 +9,7 @@ import { expect, test } from "vitest";
 import { fresh, openTestNode, type TestNode, timedFlushes } from "../node/testing/harness.ts";
 import { type CrashVariant, MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { sized } from "../platform/testing/sized.ts";
+import { bothLayers } from "../storage/store/testing/outer-layer.ts";
 
 const off = { ...timedFlushes, encryption: "off" } as const;
 const migrating = { ...timedFlushes, encryption: "migrate" } as const;
@@ -19,7 +20,7 @@ const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 
 /** Files that contain the canary, or the index key of a database that began unencrypted. */
 function readable(disk: MemoryDisk, indexKey: Buffer): string[] {
   const needles = [Buffer.from(canary), indexKey, Buffer.from(indexKey.toString("hex"))];
-  return [...disk.contents()]
+  return [...bothLayers(disk.contents())]
     .filter(([, bytes]) => needles.some((needle) => bytes.includes(needle)))
     .map(([path]) => path);
 }

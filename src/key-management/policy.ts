@@ -2,6 +2,7 @@
  * Decides when the node rotates a key automatically: by age or by the amount of data encrypted, and
  * always long before a subkey reaches its envelope limit or the node runs out of epochs under the
  * key. The limits are checked against counters once per second, never while a command is running.
+ * It also rotates the keys from before an upgrade that has changed the format of the files.
  * See NIST SP 800-38D, section 8, and SP 800-57 part 1, section 5.3.
  * @module
  */
@@ -12,6 +13,7 @@ import { epochRotateAt } from "../control/planning.ts";
 import type { KeyRow } from "../control/state.ts";
 import { envelopesMax } from "../crypto/envelope.ts";
 import { usageOf } from "../replica/keystate/key-usage.ts";
+import { oldFormatKeys } from "../replica/keystate/old-format.ts";
 import type { Replica } from "../replica/replica.ts";
 import { renewIncarnation } from "./registration.ts";
 import { KeyRequests } from "./requests.ts";
@@ -126,6 +128,7 @@ export function addRotationJobs(replica: Replica, policy: RotationPolicy): void 
 function reasonFor(replica: Replica, key: KeyRow, limits: Limits): string | null {
   const { clock, keeper } = replica.node;
   if (keeper.epochOf(key.id) >= epochRotateAt) return "epochs";
+  if (oldFormatKeys(replica).includes(key)) return "upgrade";
   // A doubted clock would also give the new key a time in the future.
   const hasAge = key.activatedMs > 0 && replica.guard.sound;
   if (hasAge && clock.nowMs() - key.activatedMs >= limits.ageMs) return "age";

@@ -125,6 +125,8 @@ export class Rewrapping {
    */
   private async cleared<T extends Applied>(applied: T, gone: string | undefined): Promise<T> {
     const { requests } = this;
+    // A new KEK can rebuild a lost keyring file only once the store and its manifest have its keys.
+    await requests.replica.flusher.flushIfPossible();
     if (!applied.changed)
       await requests.exclusive(() => purgeRemovedWrappedKeys(requests.replica), rewrapMsMax);
     await requests.exclusive(() => rewrapBackup(requests.replica, gone), rewrapMsMax);

@@ -97,7 +97,7 @@ test("flushing: a large delayed run does not block writers while it is written",
   // The changes fill between a quarter and five eighths of the cache. Every eighth one overwrites a
   // key.
   const small = value.slice(0, 500);
-  for (let n = 0; n < 2600; n++) await node.run("set", `k${n - (n >> 3)}`, small);
+  for (let n = 0; n < 2500; n++) await node.run("set", `k${n - (n >> 3)}`, small);
   expect(flushed()).toBe(false);
   let written = false;
   const flush = node.node.checkpoint().then(() => {

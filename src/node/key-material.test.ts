@@ -1,8 +1,10 @@
 // Goal: a node gets its keys only from an authentic keyring of the expected database.
 // Method: the first half of startup runs alone, so that no later check can hide a missing one.
 // @module-tag virtual-time
+
 import { expect, onTestFinished, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
+import { thisBuild } from "../base/feature-level.ts";
 import { closeAll, TestCluster } from "../cluster/testing/nodes.ts";
 import { Keystore } from "../crypto/keystore.ts";
 import { encodeManifest, readUnverified } from "../formats/files/manifest.ts";
@@ -41,8 +43,8 @@ async function openKeys(
   );
 }
 
-async function stoppedDisk(): Promise<MemoryDisk> {
-  const node = await openSingle({ nodeId: "a" });
+async function stoppedDisk(initialLevel = thisBuild.initialLevel): Promise<MemoryDisk> {
+  const node = await openSingle({ nodeId: "a" }, { build: { ...thisBuild, initialLevel } });
   await storeValue(node);
   await node.node.close();
   expect(node.replica.node.keystore.list()).toEqual([]);
@@ -139,13 +141,14 @@ test("rebuild: an unencrypted log also needs the id of the node that wrote it", 
   expect((await openKeys(disk, options)).rebuilt).toBe(true);
 });
 
-test("rebuild: the control records must belong to the cluster in the manifest", async () => {
-  const disk = clear(await stoppedDisk(), "encryption");
+test.for([2, 3])("rebuild: the store must belong to the manifest's cluster (%i)", async (level) => {
+  const disk = clear(await stoppedDisk(level), "encryption");
   const manifest = manifestPath("/data/store");
   const { entries } = readUnverified(manifestKind, disk.readFile(manifest), manifest);
   entries[0].write(clusterId, "hex");
   disk.replaceFile(manifest, encodeManifest(manifestKind, entries, null));
-  await expect(openKeys(disk)).rejects.toThrow("STORE_FOREIGN");
+  // From level 3, the manifest has wrapped keys, which are bound to the cluster.
+  await expect(openKeys(disk)).rejects.toThrow(level === 2 ? "STORE_FOREIGN" : "KEY_WRAP_DAMAGED");
 });
 
 test("rebuild: without a store, the first log entry must create the keys", async () => {

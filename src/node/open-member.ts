@@ -201,6 +201,7 @@ export class MemberOpening {
       disk,
       scheduler: node.scheduler,
       senderId: sender.nodeId,
+      keys: node.keystore,
       primitives,
       dataDir: options.dataDir,
       ...place,

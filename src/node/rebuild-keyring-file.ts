@@ -46,7 +46,12 @@ import { keyringGroup } from "../replica/api/data-directory.ts";
 import { readLocalRows } from "../replica/keystate/local-records.ts";
 import { openSegmentLog, type SegmentLog } from "../storage/log/segments/open.ts";
 import { clusterOfLog } from "../storage/log/segments/salvage.ts";
-import { keysOfStore, salvageControls } from "../storage/store/segments/recovery/salvage.ts";
+import {
+  clusterOfStore,
+  keysOfStore,
+  salvageControls,
+  wrappedKeysOfStore,
+} from "../storage/store/segments/recovery/salvage.ts";
 
 /** Margin for incarnations that consecutive failed starts planned but never registered. */
 const epochJump = 16;
@@ -80,7 +85,8 @@ export async function rebuildDocument(
   input: RebuildInput,
   keystore: Keystore,
 ): Promise<KeyringFileDocument> {
-  const document = plan(input);
+  await addManifestKeys(input, keystore);
+  const document = plan(input, keystore);
   if (document.clear !== null)
     keystore.add(document.clear.keyId, "index", Buffer.from(document.clear.raw));
   if (document.keys.size === 0) return document;
@@ -123,11 +129,28 @@ function keysInLog(input: RebuildInput): WrappedDek[] {
   return keys;
 }
 
-function plan(input: RebuildInput): KeyringFileDocument {
+/** The storage keys in a store's manifest, without which opaque segments cannot be read. */
+export function manifestKeys(disk: Disk, store: string): WrappedDek[] {
+  return [...wrappedKeysOfStore(disk, store)].map(
+    ([keyId, wrappedKeys]) => ({ keyId, purpose: "storage", wrappedKeys }) as WrappedDek,
+  );
+}
+
+async function addManifestKeys(input: RebuildInput, keystore: Keystore): Promise<void> {
+  const { store } = keyringGroup(input.dataDir);
+  const cluster = clusterOfStore(input.disk, store);
+  const keys = manifestKeys(input.disk, store);
+  if (cluster === null || keys.length === 0) return;
+  if (input.encryption === "off") throw new StrongroomError("ENCRYPTION_OFF_OVER_SEALED");
+  const open = () => unwrapAll(keys, cluster, input.keks);
+  moveToKeystore(await waitForKek(open, input.waiting), keystore);
+}
+
+function plan(input: RebuildInput, keys: Keystore): KeyringFileDocument {
   const { disk, dataDir, primitives, encryption } = input;
   const { group, store } = keyringGroup(dataDir);
   const sha256 = (data: Uint8Array): Buffer => primitives.sha256(data);
-  const salvaged = salvageControls(disk, store);
+  const salvaged = salvageControls({ disk, directory: store, primitives, keys }, group);
   const rows = controlRows(salvaged?.controls ?? []);
   const state = fromRecords(rows, { sha256, group });
   if (salvaged !== null && state.cluster !== null && !equalBytes(state.cluster, salvaged.cluster))

@@ -3,6 +3,7 @@
 // Method: each case copies an in-memory disk and edits files as an attacker with write access
 // would, with correct checksums.
 // @module-tag virtual-time
+
 import { crc32 } from "node:zlib";
 import { expect, test } from "vitest";
 import { moveToKeystore, unwrapAll, wrappedDeks } from "../control/deks.ts";
@@ -16,6 +17,7 @@ import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { until } from "../platform/testing/wait.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import { rewriteFile } from "../storage/store/testing/faults.ts";
+import { innerFile, withOuterLayer } from "../storage/store/testing/outer-layer.ts";
 import { fresh, openTestNode, type TestNode } from "./testing/harness.ts";
 
 const keyringFile = "/data/encryption/keys.json";
@@ -377,7 +379,8 @@ test("control records: any manual edit is refused, also without a keyring file",
 }, async () => {
   const disk = await filled({ nodeId: "alpha" });
   const path = "/data/store/0000000001.segment";
-  const data = disk.readFile(path);
+  const files = disk.contents();
+  const data = innerFile(files, path);
   const frames = controlFrames(data).slice(0, 16);
   expect(frames.length).toBeGreaterThan(6);
   const wrong: string[] = [];
@@ -386,7 +389,8 @@ test("control records: any manual edit is refused, also without a keyring file",
     for (const part of [1, 2, 9, 20, Math.floor(length / 2), length - 30, length - 1])
       for (const lost of part > 0 && part < length ? [false, true] : []) {
         const forked = copyOf(disk);
-        rewriteFile(forked, path, editSegment(data, 1, frame, frame + 16 + part));
+        const edited = editSegment(data, 1, frame, frame + 16 + part);
+        rewriteFile(forked, path, withOuterLayer(files, path, edited));
         // The hint holds copies of the control records. Without the hint, the node reads the
         // segment.
         const hint = path.replace("segment", "hint");

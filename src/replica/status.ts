@@ -23,6 +23,7 @@ import type { ApplyLoop } from "./apply/apply-loop.ts";
 import type { DiskSpace } from "./flush/disk-space.ts";
 import type { Flusher } from "./flush/flusher.ts";
 import { hasPlaintextEntries } from "./keystate/key-usage.ts";
+import { type FormatSource, oldFormatKeys } from "./keystate/old-format.ts";
 import type { NodeContext } from "./node-context.ts";
 import type { Proposer } from "./propose/proposer.ts";
 
@@ -46,6 +47,7 @@ interface StatusSource {
   readonly writeRefusal: Error | null;
   readonly control: ControlState;
   readonly store: SegmentStore;
+  readonly rewrites: FormatSource["rewrites"];
   readonly log: GroupLog;
   readonly cluster: ClusterLog | null;
   readonly clusterRole: ClusterRole;
@@ -86,6 +88,7 @@ export function statusOf(group: StatusSource): NodeStatus {
   const erasure = group.erasures?.summary ?? null;
   const redisReplicas = group.redisReplicas?.status() ?? null;
   const auditKey = node.keystore.auditSigner(control.active("peer")?.id ?? 0)?.publicKey;
+  const oldKeys = oldFormatKeys(group).map(({ id }) => id);
   const failingJobs = group.jobs.failing;
   return {
     nodeId: document.nodeId,
@@ -116,6 +119,7 @@ export function statusOf(group: StatusSource): NodeStatus {
     version: node.version,
     featureLevel: control.featureLevel,
     featureLevelMax: node.build.levelMax,
+    ...(oldKeys.length === 0 ? {} : { oldFormatKeys: oldKeys }),
     ...(auditKey === undefined ? {} : { auditKey }),
     ...(failingJobs.length === 0 ? {} : { failingJobs }),
     ...(redisReplicas === null ? {} : { redisReplicas }),

@@ -35,7 +35,7 @@ class Timelines {
   readonly saved = join(this.server.folder, "saved");
 
   account(): void {
-    const { pairs, repeated } = enter(this.ledger, this.server.dataDir);
+    const { pairs, repeated } = enter(this.ledger, this.server.dataDir, this.server.kek);
     expect(pairs).toBeGreaterThan(100);
     expect(repeated).toEqual([]);
   }

@@ -3,8 +3,10 @@
  * on the product's verification.
  * @module
  */
+
 import { closeSync, fstatSync, openSync, readdirSync, readSync, writeSync } from "node:fs";
 import { join } from "node:path";
+import { blockBytes } from "../../src/formats/files/framing.ts";
 import type { Choices } from "../differential/random.ts";
 
 /** Enough bytes to include ciphertext or a checksum. */
@@ -56,7 +58,8 @@ export function filesBelow(folder: string): string[] {
 /** @returns null if the file is gone, or has only padding. */
 export function flipBit(path: string, choices: Choices): Flip | null {
   return withFile(path, (file) => {
-    const { size } = fstatSync(file);
+    // Nothing reads the padding in a segment's last block, and the outer layer hides where it is.
+    const size = fstatSync(file).size - (path.endsWith(".segment") ? blockBytes : 0);
     for (let attempt = 0; size > 0 && attempt < attemptsMax; attempt++) {
       const position = choices.below(size);
       const from = Math.max(0, position - markBytes / 2);

@@ -3,12 +3,14 @@
  * and everything is checked. The exit status is 1 if a check has failed.
  * @module
  */
+
 import { spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Choices } from "../differential/random.ts";
+import { storeFilesWith } from "../support/inner-files.ts";
 import { Clients } from "./clients.ts";
 import { clientPort, FaultCluster } from "./cluster.ts";
 import { Faults } from "./faults.ts";
@@ -112,6 +114,7 @@ async function findPlaintext(): Promise<string[]> {
     directory,
   ]);
   const files = found.stdout.toString().split("\n").filter(Boolean);
+  files.push(...storeFilesWith(marker, directory, [`${directory}/kek`]));
   const traffic = await network.traffic();
   note(`packets between the machines: ${Math.round(traffic.carriedBytes / 2 ** 20)} MiB`);
   const wrong = files.map((file) => `${file} contains plaintext`);

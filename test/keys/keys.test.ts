@@ -6,9 +6,9 @@ import { chmodSync, cpSync, readdirSync, readFileSync, rmSync, statSync } from "
 import { join, relative } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
 import { errorTable } from "../../src/base/errors.ts";
-import { patternsOf, scanDirectory } from "../../src/cli/scan.ts";
-import { NodeDisk } from "../../src/platform/disk/disk.ts";
+import { patternsOf } from "../../src/cli/scan.ts";
 import { whileOpen } from "../support/in-process.ts";
+import { scanData } from "../support/inner-files.ts";
 import { type Ended, Server, writeKek } from "../support/server.ts";
 import { expectKeys, put } from "../support/values.ts";
 
@@ -117,7 +117,7 @@ describe("keys: a directory with data", () => {
         bytes,
       })),
     );
-    expect(scanDirectory(new NodeDisk(), server.dataDir, halves).findings).toEqual([]);
+    expect((await scanData(server, halves)).findings).toEqual([]);
     expect(patternsOf([key.toString("hex")])).not.toEqual([]);
   });
 });

@@ -8,11 +8,12 @@ import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { patternsOf, scanDirectory } from "../../src/cli/scan.ts";
+import { patternsOf } from "../../src/cli/scan.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
 import { runSeed, sized } from "../../src/platform/testing/sized.ts";
 import { pause } from "../../src/platform/testing/wait.ts";
 import { inClear, restart } from "../support/in-clear.ts";
+import { scanData, searchableFiles } from "../support/inner-files.ts";
 import { type Client, ConnectionLost } from "../support/resp.ts";
 import { runProgram, Server } from "../support/server.ts";
 import { checkUnits, Dice, Writer } from "../support/writers.ts";
@@ -71,14 +72,14 @@ class Secrets {
   }
 
   /** Files in which some of the data is readable. */
-  found(server: Server): string[] {
+  async found(server: Server): Promise<string[]> {
     const raw = Buffer.from(this.indexKey, "hex").toString("latin1");
     const texts = [this.name, this.value, this.indexKey];
-    const { findings, files } = scanDirectory(disk, server.dataDir, patternsOf(texts));
+    const { findings, files } = await scanData(server, patternsOf(texts));
     expect(files).toBeGreaterThan(2);
     const named = findings.map(({ text, form, path }) => `${text} as ${form} in ${path}`);
-    for (const path of filesOf(server))
-      if (readFileSync(path).toString("latin1").includes(raw)) named.push(`index key in ${path}`);
+    for (const [path, bytes] of searchableFiles(server.kek, server.dataDir))
+      if (bytes.toString("latin1").includes(raw)) named.push(`index key in ${path}`);
     return named;
   }
 }
@@ -156,9 +157,9 @@ test(`migration: ${keys} keys while clients write (seed ${seed})`, {
   expect([...writers.flatMap(({ wrong }) => wrong), ...probe.wrong]).toEqual([]);
   expect(await checkUnits(client, writers, keys + 1)).toEqual([]);
   await secrets.check(client, keys);
-  expect(secrets.found(server)).toEqual([]);
+  expect(await secrets.found(server)).toEqual([]);
   expect((await server.stop()).status).toBe(0);
-  expect(secrets.found(server)).toEqual([]);
+  expect(await secrets.found(server)).toEqual([]);
   expect((await server.refused()).output).toContain("ENCRYPTION_OFF_OVER_SEALED");
   server.flags = [];
   await server.start();
@@ -210,7 +211,7 @@ test(`migration: kill -9 in every step (seed ${seed})`, { timeout: limit }, asyn
     }
   }
   await secrets.check(client, 4000);
-  expect(secrets.found(server)).toEqual([]);
+  expect(await secrets.found(server)).toEqual([]);
   expect((await server.stop()).status).toBe(0);
-  expect(secrets.found(server)).toEqual([]);
+  expect(await secrets.found(server)).toEqual([]);
 });

@@ -91,7 +91,7 @@ class Incarnations {
   async kill(): Promise<void> {
     await this.server.kill();
     await this.settle();
-    expect(enter(this.ledger, this.server.dataDir).repeated).toEqual([]);
+    expect(enter(this.ledger, this.server.dataDir, this.server.kek).repeated).toEqual([]);
   }
 
   async restart(): Promise<void> {
@@ -210,7 +210,7 @@ class Incarnations {
   async end(): Promise<void> {
     await this.settle();
     expect((await this.server.stop()).status).toBe(0);
-    expect(enter(this.ledger, this.server.dataDir).repeated).toEqual([]);
+    expect(enter(this.ledger, this.server.dataDir, this.server.kek).repeated).toEqual([]);
     const verified = await this.server.run("verify", "--kek", this.server.spec);
     expect(verified.output).toMatch(/no corruption found/);
   }

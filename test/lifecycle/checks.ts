@@ -2,21 +2,24 @@
  * What must hold after every step of a walk.
  * @module
  */
+
 import assert from "node:assert/strict";
+import { storeFilesWith } from "../support/inner-files.ts";
 import { Process } from "../support/process.ts";
 import { adminOf, type Cluster, type Node } from "./cluster.ts";
 import type { Operator } from "./operator.ts";
 import { marker } from "./site.ts";
 
 /** Searches the nodes' directories and logs, etcd's files and the backup. */
-export async function filesWithPlaintext({ site }: Cluster): Promise<string[]> {
+export async function filesWithPlaintext({ site, kekFiles }: Cluster): Promise<string[]> {
   const ofOperator = ["--exclude-dir=etc", "--exclude=operator.txt"];
   const words = ["-rlsF", ...ofOperator, "-e", marker, "-e", "PRIVATE KEY", "."];
   const found = new Process(["grep", ...words], {
     folder: site.directory,
     environment: { LC_ALL: "C" },
   });
-  return (await found.ended).output.split("\n").filter(Boolean);
+  const below = storeFilesWith(marker, site.directory, kekFiles);
+  return [...(await found.ended).output.split("\n").filter(Boolean), ...below];
 }
 
 async function healthAt(node: Node) {

@@ -60,7 +60,8 @@ export class Cluster {
   /** Settings that replace the usual ones. */
   overrides: (node: Node) => object = () => ({});
   private nodeCount = 0;
-  private kekCount = 0;
+  /** All KEKs so far, including those that have been replaced. */
+  readonly kekFiles: string[] = [];
   /** The mode that every node must report to clients. */
   clientMode: "standalone" | "cluster" = "standalone";
 
@@ -88,7 +89,8 @@ export class Cluster {
   }
 
   createKek(): string {
-    const path = this.site.path("etc", `kek-${++this.kekCount}`);
+    const path = this.site.path("etc", `kek-${this.kekFiles.length + 1}`);
+    this.kekFiles.push(path);
     makeKeyFile(disk, systemRandom, path);
     return `file:${path}`;
   }
@@ -120,7 +122,7 @@ export class Cluster {
       "failure-timeout": failureTimeout,
       "recovery-wait-ms": 0,
     };
-    const ofVersion = node.program === program ? ["old-feature-level"] : [];
+    const ofVersion = node.program === program ? ["old-feature-level", "visible-structure"] : [];
     const settings = {
       bind: node.host,
       port: 0,

@@ -9,7 +9,7 @@ import type { Operator } from "./operator.ts";
 import { restore } from "./procedures/backup.ts";
 import type { Procedure } from "./procedures/index.ts";
 import { rotate } from "./procedures/keys.ts";
-import { firstRelease, recover, replaceNode, restartInTurn } from "./procedures/machines.ts";
+import { oldRelease, recover, replaceNode, restartInTurn } from "./procedures/machines.ts";
 import { initCluster } from "./procedures/own-etcd.ts";
 import { marker } from "./site.ts";
 
@@ -84,7 +84,7 @@ async function restored(operator: Operator): Promise<void> {
 async function createdByFirstRelease(operator: Operator): Promise<void> {
   operator.cluster.clientMode = "cluster";
   const nodes = operator.cluster.addMissing(0);
-  const program = firstRelease();
+  const program = oldRelease("first");
   for (const node of nodes) node.program = program;
   await found(operator, nodes);
   await rotate(operator, "storage");

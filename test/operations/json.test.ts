@@ -1,9 +1,10 @@
 // Goal: JSON documents survive a crash, an export and an import, and are never readable on disk.
 // Method: a real node with a backup is the source of both kinds of import into a second node.
-import { readdirSync, readFileSync } from "node:fs";
+
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { until } from "../../src/platform/testing/wait.ts";
+import { searchableFiles } from "../support/inner-files.ts";
 import { runProgram, Server, temporaryFolder } from "../support/server.ts";
 
 const secret = "a-secret-in-a-document";
@@ -64,8 +65,6 @@ test("json: documents survive a crash, an export and both kinds of import", asyn
   const { output } = await runProgram(["import", rdb, ...to, "--compare"]);
   expect(output).toMatch(/different: key "large" in database 0: value.*differences: 1/s);
 
-  for (const folder of [source.dataDir, destination])
-    for (const file of readdirSync(folder, { recursive: true, withFileTypes: true }))
-      if (file.isFile())
-        expect(readFileSync(join(file.parentPath, file.name)).includes(secret)).toBe(false);
+  for (const [path, bytes] of searchableFiles(source.kek, source.dataDir, destination))
+    expect(bytes.includes(secret), path).toBe(false);
 });

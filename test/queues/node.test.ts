@@ -1,8 +1,9 @@
 // Goal: a real node keeps its queues through kills and a restore, shows them to its operator, and
 // writes no name and no message in the clear.
 // Method: the AWS SDK with an access key, the command line, and kill -9.
+
 import { randomBytes } from "node:crypto";
-import { readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { Agent } from "node:https";
 import { join } from "node:path";
 import { SQS } from "@aws-sdk/client-sqs";
@@ -11,6 +12,7 @@ import { NodeDisk } from "../../src/platform/disk/disk.ts";
 import { sized } from "../../src/platform/testing/sized.ts";
 import { until } from "../../src/platform/testing/wait.ts";
 import { findNode } from "../../src/servers/admin/client.ts";
+import { searchableFiles } from "../support/inner-files.ts";
 import { type Key, QueueLoad, sqsAt } from "../support/queues.ts";
 import { freePort, root, Server, stateDir } from "../support/server.ts";
 
@@ -130,10 +132,8 @@ test("queues: a search of the backup finds a purge by the name of its queue", as
 });
 
 test("queues: no file and no output has a name, a message or a secret", () => {
-  const files = [server.folder, stateDir]
-    .flatMap((folder) => readdirSync(folder, { recursive: true, withFileTypes: true }))
-    .filter((entry) => entry.isFile())
-    .map(({ parentPath, name }) => readFileSync(join(parentPath, name), "latin1"));
+  const contents = searchableFiles(server.kek, server.folder, stateDir).values();
+  const files = [...contents].map((bytes) => bytes.toString("latin1"));
   expect(files.join()).toContain("sqs|createqueue");
   expect(
     [output, ...files].filter((text) => text.includes(marker) || text.includes(key.secret)),

@@ -1,7 +1,8 @@
 // Goal: an attacker who can write the store's files but has no key cannot make a node return an old
 // version of a value, a deleted key or a forged value. The node may refuse to start or to read.
 // Method: run a node as its own process, and change its segments (with correct checksums) while it
-// is stopped and while it serves.
+// is stopped and while it serves. The test removes the outer layer, on which integrity must not
+// depend.
 
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -14,23 +15,27 @@ import {
   isPut,
   withBody,
 } from "../../src/storage/store/testing/frames.ts";
+import { innerFiles, withOuterLayer } from "../../src/storage/store/testing/outer-layer.ts";
 import { inClear } from "../support/in-clear.ts";
+import { filesBelow } from "../support/inner-files.ts";
 import { ServerError } from "../support/resp.ts";
 import { Server } from "../support/server.ts";
 
 interface Placed extends Frame {
   readonly path: string;
+  readonly server: Server;
 }
 
 /** The put records of all segments, in the order in which they were written. */
 function puts(server: Server): Placed[] {
   const folder = join(server.dataDir, "store");
   const names = readdirSync(folder).filter((name) => name.endsWith(".segment"));
+  const files = innerFiles(filesBelow(server.dataDir), [readFileSync(server.kek)]);
   return names.sort().flatMap((name) => {
     const path = join(folder, name);
-    return framesOf(readFileSync(path))
+    return framesOf(files.get(path) as Buffer)
       .filter(isPut)
-      .map((frame) => ({ ...frame, path }));
+      .map((frame) => ({ ...frame, path, server }));
   });
 }
 
@@ -39,9 +44,11 @@ function puts(server: Server): Placed[] {
  * change.
  */
 function copyOver(from: Frame, to: Placed): void {
-  const file = readFileSync(to.path);
+  const files = filesBelow(to.server.dataDir);
+  const keks = [readFileSync(to.server.kek)];
+  const file = innerFiles(files, keks).get(to.path) as Buffer;
   withBody(Number(/(\d+)\.segment$/.exec(to.path)?.[1]), to, from.body).copy(file, to.offset);
-  writeFileSync(to.path, file);
+  writeFileSync(to.path, withOuterLayer(files, to.path, file, keks));
 }
 
 /** Replaces all later versions of each key that have the same length by its oldest version. */

@@ -3,12 +3,15 @@
 // disappears: after its data is overwritten, no segment under the old key remains.
 
 import { randomBytes } from "node:crypto";
-import { lstatSync, readdirSync, writeFileSync } from "node:fs";
+import { lstatSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { expect, test } from "vitest";
-import { patternsOf, scanDirectory, scanFile } from "../../src/cli/scan.ts";
+import { patternsOf, scanFile } from "../../src/cli/scan.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
 import { pause } from "../../src/platform/testing/wait.ts";
+import { innerFiles, withOuterLayer } from "../../src/storage/store/testing/outer-layer.ts";
+import { runProgram } from "../support/commands.ts";
+import { filesBelow, scanData } from "../support/inner-files.ts";
 import { type Client, ServerError } from "../support/resp.ts";
 import { Server } from "../support/server.ts";
 
@@ -87,8 +90,8 @@ async function writeAll(client: Client): Promise<void> {
 }
 
 /** All readable user data and all wrong file modes. */
-function problemsOf(server: Server): string[] {
-  const { findings, files } = scanDirectory(disk, server.dataDir, patterns);
+async function problemsOf(server: Server): Promise<string[]> {
+  const { findings, files } = await scanData(server, patterns);
   expect(files).toBeGreaterThan(2);
   const names = Object.keys(canaries);
   const places = findings.map((one) => `${names[one.text - 1]} as ${one.form} in ${one.path}`);
@@ -120,9 +123,9 @@ test("privacy: no canary in any file or output; files 0600, folders 0700", async
     await client.call("SAVE");
   }
   await pause(300);
-  expect(problemsOf(server)).toEqual([]);
+  expect(await problemsOf(server)).toEqual([]);
   await server.kill();
-  expect(problemsOf(server)).toEqual([]);
+  expect(await problemsOf(server)).toEqual([]);
   await server.start();
   const again = await server.client();
   expect(await again.call("GET", `${canaries.key}:0`)).toBe(`${canaries.value} `);
@@ -131,7 +134,7 @@ test("privacy: no canary in any file or output; files 0600, folders 0700", async
   again.close();
   const stopped = await server.stop();
   expect(stopped.status).toBe(0);
-  expect(problemsOf(server)).toEqual([]);
+  expect(await problemsOf(server)).toEqual([]);
   const verified = await server.run("verify", "--scan", ...Object.values(canaries));
   expect(verified.output).toMatch(/found 0/);
   expect(verified.output).toMatch(/no corruption found/);
@@ -177,4 +180,28 @@ test("privacy: after rotation and compaction no segment under the old key remain
   expect(await client.call("GET", "k7")).toBe("newer7".repeat(100));
   client.close();
   expect((await server.stop()).status).toBe(0);
+});
+
+test("privacy: the search looks below the outer layer, or says that it cannot", async () => {
+  const server = await new Server().start();
+  await server.stop();
+  const files = filesBelow(server.dataDir);
+  const keks = [readFileSync(server.kek)];
+  for (const [path, inner] of innerFiles(files, keks)) {
+    if (!/1\.(segment|hint)$/.test(path)) continue;
+    inner.write(canaries.value, inner.length - canaries.value.length);
+    writeFileSync(path, withOuterLayer(files, path, inner, keks));
+  }
+  const words = ["verify", "--data-dir", server.dataDir, "--scan", canaries.value];
+  const scan = async ({ spec } = server) =>
+    (await runProgram(words, { STRONGROOM_KEK: spec })).output;
+  const found = /raw, below the outer layer\) in store\/0+1.segment/;
+  const offline = await scan();
+  expect(offline).toMatch(found);
+  expect(offline).toMatch(/raw, below the outer layer\) in store\/0+1.hint/);
+  const withOtherKek = await scan(new Server());
+  expect(withOtherKek).toMatch(/found 0\nnot searched: .*outer layer of 2 store file/);
+  await server.start();
+  expect(await scan()).toMatch(found);
+  await server.stop();
 });

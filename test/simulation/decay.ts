@@ -4,7 +4,9 @@
  * verification. One machine of each group always stays intact.
  * @module
  */
+
 import { KnownData } from "../../src/node/known-database.ts";
+import { innerFile } from "../../src/storage/store/testing/outer-layer.ts";
 import type { Cluster, Group } from "./cluster.ts";
 import type { Machine } from "./machine.ts";
 import { type Action, command } from "./operator.ts";
@@ -122,7 +124,8 @@ export class Decay {
     if (alike.length === 0) return null;
     const [path, bytes] = world.pick(alike);
     // Much of a small file is padding.
-    const position = offset ?? world.pick([...bytes.keys()].filter((at) => bytes[at] !== 0));
+    const inner = innerFile(new Map(files), path);
+    const position = offset ?? world.pick([...bytes.keys()].filter((at) => inner[at] !== 0));
     const mask = 1 << world.pick([0, 1, 2, 3, 4, 5, 6, 7]);
     machine.note(`bit ${mask} flips in ${path} at offset ${position}`);
     this.cluster.count(`flipped bit in ${kind}`);

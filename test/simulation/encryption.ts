@@ -3,7 +3,9 @@
  * while faults and other commands occur.
  * @module
  */
+
 import type { Encryption } from "../../src/control/guards.ts";
+import { bothLayers } from "../../src/storage/store/testing/outer-layer.ts";
 import { type Clients, secret } from "./clients.ts";
 import { type Cluster, etcdRoot, type Group } from "./cluster.ts";
 import { need, requireHealth } from "./heal.ts";
@@ -42,7 +44,7 @@ async function finishMigration(group: Group, clients: Clients): Promise<void> {
     if (value?.includes(secret)) throw new Finding("plaintext", `${key} in etcd`);
   await need(group, "removal of the plaintext", () =>
     machines.every(
-      ({ disk }) => ![...disk.contents().values()].some((one) => one.includes(secret)),
+      ({ disk }) => ![...bothLayers(disk.contents()).values()].some((one) => one.includes(secret)),
     ),
   );
   const replaced = world.pick(machines);

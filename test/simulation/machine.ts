@@ -6,6 +6,7 @@
 
 import { noAudit } from "../../src/audit/event.ts";
 import { StrongroomError } from "../../src/base/errors.ts";
+import { thisBuild } from "../../src/base/feature-level.ts";
 import type { PeerService } from "../../src/cluster/peer-service.ts";
 import { LocalKek } from "../../src/crypto/kek/local.ts";
 import { openNode, type StrongroomNode } from "../../src/node/open.ts";
@@ -30,7 +31,8 @@ import { Actor, Finding, type World } from "./world.ts";
 
 const primitives = loadPrimitives();
 const kek = Buffer.alloc(32, 7);
-/** The newer build has a second feature level, to which APPEND belongs. */
+/** The newer build has all feature levels, and APPEND belongs to the second. */
+export const newestLevel = thisBuild.levelMax;
 const commandLevels = new Map([["append", 2]]);
 export const builds = (levelMax: number) => ({
   levelMin: 1,
@@ -266,7 +268,7 @@ export class Machine {
       ? mayMissUpgrade(process)
       : /LOG_UNREACHABLE|_FULL|ENOSPC/.test(detail) || cluster.decay.explainsRefusal(this, detail);
     if (!isExplained && !mayFork) throw new Finding(kind, `${this.name}: ${detail}`);
-    if (isOutdated) this.levelMax = 2;
+    if (isOutdated) this.levelMax = newestLevel;
     this.group.failures.set(this, detail);
     this.kill({ kind: "kept" });
     cluster.world.after(restartMs, () => this.start());

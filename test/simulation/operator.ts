@@ -3,12 +3,14 @@
  * running. A command may fail with a coded error, but must not harm the data.
  * @module
  */
+
 import { isStrongroomError, StrongroomError } from "../../src/base/errors.ts";
 import type { StrongroomNode } from "../../src/node/open.ts";
 import type { RecoveryProgress, RecoveryRequest } from "../../src/replica/api/recovery-api.ts";
 import { closeEtcdLogs } from "../../src/storage/log/etcd/close.ts";
 import { type Cluster, etcdRoot, type Group } from "./cluster.ts";
 import type { Machine } from "./machine.ts";
+import { newestLevel } from "./machine.ts";
 import { Actor, Finding, NoAnswer } from "./world.ts";
 
 /** Does something to a machine, its group or the cluster. */
@@ -106,7 +108,9 @@ async function restart(machine: Machine, levelMax: number): Promise<void> {
 
 function raiseLevel(machine: Machine, cluster: Cluster): Promise<unknown> {
   machine.group.raisedMs = Math.min(machine.group.raisedMs, cluster.world.nowMs);
-  return command(machine, "upgrade", ({ keys }) => keys.raiseLevel(cluster.requestId(), 2));
+  return command(machine, "upgrade", ({ keys }) =>
+    keys.raiseLevel(cluster.requestId(), newestLevel),
+  );
 }
 
 export const commands: Readonly<Record<string, Action>> = {
@@ -128,11 +132,11 @@ export const commands: Readonly<Record<string, Action>> = {
   },
   checkpoint: (machine) => command(machine, "checkpoint", (node) => node.checkpoint()),
   restart: (machine) => restart(machine, machine.levelMax),
-  "change the build": (machine) => restart(machine, 3 - machine.levelMax),
+  "change the build": (machine) => restart(machine, machine.levelMax === 1 ? newestLevel : 1),
   upgrade: raiseLevel,
   "rolling upgrade": async (machine, cluster) => {
     for (const one of machine.group.machines) {
-      if (one.levelMax === 1 && cluster.isFaulty) await restart(one, 2);
+      if (one.levelMax === 1 && cluster.isFaulty) await restart(one, newestLevel);
       await cluster.world.until(() => one.serves, 3000);
     }
     if (cluster.isFaulty) await raiseLevel(machine, cluster);

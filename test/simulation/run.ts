@@ -3,7 +3,9 @@
  * heals the cluster, and checks it. docs/simulation.md.
  * @module
  */
+
 import { getEventListeners } from "node:events";
+import { bothLayers } from "../../src/storage/store/testing/outer-layer.ts";
 import { attacks, directoryAttacks } from "./attacks.ts";
 import { backupActions } from "./backup/actions.ts";
 import { addGuests, checkBackups } from "./backup/checks.ts";
@@ -23,6 +25,7 @@ import {
 import { homeActions } from "./homes/actions.ts";
 import { runWithHomes } from "./homes/run.ts";
 import type { Machine } from "./machine.ts";
+import { newestLevel } from "./machine.ts";
 import { type Action, commands, riskyCommands } from "./operator.ts";
 import { drawPlan, type Mode, modeOf } from "./plan.ts";
 import { QueueClients } from "./queue-clients.ts";
@@ -136,13 +139,15 @@ async function script(cluster: Cluster, scene: string | null): Promise<void> {
       if (cluster.encryption === "on" && request.includes(secret))
         world.fail(new Finding("plaintext", "a request to etcd"));
     };
-  for (const machine of cluster.machines) machine.levelMax = world.pick([1, 2, 2]);
+  for (const machine of cluster.machines)
+    machine.levelMax = world.pick([1, newestLevel, newestLevel]);
   // Only the beginning of such a run has unencrypted entries.
   if (plan.hasMigration && plan.mode !== "hostile") cluster.decay.flipInEtcd();
   if (plan.hasHomes) await runWithHomes(cluster, clients, () => inject(cluster, clients), scene);
   else await runWithOneEtcd(cluster, clients);
   for (const { name, disk } of cluster.machines)
-    for (const [path, bytes] of disk.contents()) requireSecrecy(`${name}:${path}`, bytes);
+    for (const [path, bytes] of bothLayers(disk.contents()))
+      requireSecrecy(`${name}:${path}`, bytes);
 }
 
 async function runWithOneEtcd(cluster: Cluster, clients: Clients[]): Promise<void> {

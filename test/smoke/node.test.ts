@@ -2,11 +2,12 @@
 // acknowledged write, and once it is encrypted, no file or log line contains a key name or a value.
 // Method: take one database through a migration to encryption, a SIGKILL, key rotations and a
 // restore, using only the command line and a client.
-import { readdirSync, readFileSync } from "node:fs";
+
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { until } from "../../src/platform/testing/wait.ts";
 import { inClear } from "../support/in-clear.ts";
+import { searchableFiles } from "../support/inner-files.ts";
 import { Server, stateDir } from "../support/server.ts";
 
 const canary = "SmokeCanary";
@@ -41,11 +42,9 @@ async function operate(server: Server, command: string, ...args: string[]): Prom
 /** The files of a stopped node that contain the canary. Its output must never contain it. */
 function plaintextFiles(server: Server): string[] {
   expect(server.process?.output).not.toContain(canary);
-  return [server.folder, stateDir]
-    .flatMap((folder) => readdirSync(folder, { recursive: true, withFileTypes: true }))
-    .filter((entry) => entry.isFile())
-    .map((entry) => join(entry.parentPath, entry.name))
-    .filter((path) => readFileSync(path).includes(canary));
+  return [...searchableFiles(server.kek, server.folder, stateDir)]
+    .filter(([, bytes]) => bytes.includes(canary))
+    .map(([path]) => path);
 }
 
 async function migrate(server: Server, journal: Journal): Promise<void> {

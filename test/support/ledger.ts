@@ -4,22 +4,18 @@
  * 800-38D, section 8).
  * @module
  */
+
 import { createHash } from "node:crypto";
-import { readdirSync } from "node:fs";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import { ByteReader } from "../../src/base/bytes.ts";
 import { entryHeaderBytes } from "../../src/formats/codec/log-entry.ts";
 import { fileSeed } from "../../src/formats/files/framing.ts";
-import {
-  decodeFileHeader,
-  type FileKind,
-  readHeaderBlock,
-} from "../../src/formats/files/header.ts";
+import { decodeFileHeader, type FileKind } from "../../src/formats/files/header.ts";
 import { FrameScanner } from "../../src/formats/files/scanner.ts";
 import { derivedNonceBytes } from "../../src/platform/crypto/primitives.ts";
-import { NodeDisk } from "../../src/platform/disk/disk.ts";
+import { innerFiles } from "../../src/storage/store/testing/outer-layer.ts";
+import { filesBelow } from "./inner-files.ts";
 
-const disk = new NodeDisk();
 const segmentKind: FileKind = { magic: "STRMSEGM", version: 1 };
 const logKind: FileKind = { magic: "SRLOGSEG", version: 1 };
 const blockBytes = 4096;
@@ -60,7 +56,7 @@ class Reading {
     this.pairs++;
   }
 
-  segment(path: string, header: Buffer): void {
+  segment(bytes: Buffer, header: Buffer): void {
     const reader = new ByteReader(header, 16 + 2);
     const number = reader.u32();
     const clear = reader.u8() === 1;
@@ -69,7 +65,7 @@ class Reading {
     const salt = reader.bytes(32).toString("hex");
     this.segmentKeys.add(keyId);
     if (clear) return;
-    frames(path, number, (body) => {
+    frames(bytes, number, (body) => {
       if (body[0] !== 1) return;
       const nonceAt = recordEnvelopeAt + nonceInEnvelope;
       const nonce = body.subarray(nonceAt, nonceAt + nonceBytes);
@@ -77,9 +73,9 @@ class Reading {
     });
   }
 
-  log(path: string, header: Buffer): void {
+  log(bytes: Buffer, header: Buffer): void {
     const number = new ByteReader(header, 16 + 2).safe64();
-    frames(path, number, (body) => {
+    frames(bytes, number, (body) => {
       const reader = new ByteReader(body, 8);
       for (let left = reader.u32(); left > 0; left--) this.entry(reader.bytes(reader.u32()));
     });
@@ -94,35 +90,33 @@ class Reading {
   }
 }
 
-function frames(path: string, number: number, visit: (body: Buffer) => void): void {
-  const file = disk.open(path, { mode: "read" });
-  try {
-    const scanner = new FrameScanner(file, { seed: fileSeed(number) });
-    while (scanner.next()) {
-      const { buffer, bodyAt, bodyLength } = scanner;
-      visit(buffer.subarray(bodyAt, bodyAt + bodyLength));
-    }
-  } finally {
-    file.close();
+function frames(bytes: Buffer, number: number, visit: (body: Buffer) => void): void {
+  const read = (target: Uint8Array, at: number): number => bytes.copy(target, 0, at);
+  const file = { path: `file ${number}`, read, size: () => bytes.length, close() {} };
+  const scanner = new FrameScanner(file, { seed: fileSeed(number) });
+  while (scanner.next()) {
+    const { buffer, bodyAt, bodyLength } = scanner;
+    visit(buffer.subarray(bodyAt, bodyAt + bodyLength));
   }
 }
 
-function headerOf(path: string, kind: FileKind): Buffer | null {
-  const block = readHeaderBlock(disk, path);
-  if (block.length < blockBytes || block.toString("latin1", 0, 8) !== kind.magic) return null;
-  return decodeFileHeader(kind, block, path);
+function headerOf(path: string, bytes: Buffer, kind: FileKind): Buffer | null {
+  if (bytes.length < blockBytes || bytes.toString("latin1", 0, 8) !== kind.magic) return null;
+  return decodeFileHeader(kind, bytes, path);
 }
 
-/** Adds all blocks of a directory. No process may write to it during the call. */
-export function enter(ledger: Ledger, directory: string): LedgerResult {
+/**
+ * Adds all blocks of a directory. No process may write to it during the call.
+ * @param kekFiles - They open the outer layer, below which the nonces of a segment are.
+ */
+export function enter(ledger: Ledger, directory: string, ...kekFiles: string[]): LedgerResult {
   const reading = new Reading(ledger);
-  for (const entry of readdirSync(directory, { recursive: true, withFileTypes: true })) {
-    if (!entry.isFile()) continue;
-    const path = join(entry.parentPath, entry.name);
-    const segment = headerOf(path, segmentKind);
-    if (segment !== null) reading.segment(path, segment);
-    const log = headerOf(path, logKind);
-    if (log !== null) reading.log(path, log);
+  const keks = kekFiles.map((path) => readFileSync(path));
+  for (const [path, bytes] of innerFiles(filesBelow(directory), keks)) {
+    const segment = headerOf(path, bytes, segmentKind);
+    if (segment !== null) reading.segment(bytes, segment);
+    const log = headerOf(path, bytes, logKind);
+    if (log !== null) reading.log(bytes, log);
   }
   return reading;
 }

@@ -31,7 +31,12 @@ const newOptions = (words: string) =>
   }) as const;
 
 /** No data command shows these changes. The restores check the nonces of a backup. */
-type WithoutExample = "derived-part-nonces" | "standalone-identity";
+type WithoutExample =
+  | "derived-part-nonces"
+  | "standalone-identity"
+  | "opaque-store"
+  | "padded-entries"
+  | "erased-watch-filter";
 
 const table: Record<Exclude<Feature, WithoutExample>, Omit<Example, "feature">> = {
   "json-condition-any-match": {

@@ -83,6 +83,9 @@ export class Links {
       scope.signal.throwIfAborted();
       const { bytes: manifest, state } = store.readManifest(directory);
       const { slotRows, featureLevel } = rows.at(index);
+      // The store may already have a segment that a version for the lower level cannot restore.
+      if (featureLevel !== replica.control.featureLevel)
+        throw new StrongroomError("BACKUP_BASE_WAITS", "it is being restarted");
       const timeMs = Math.max(beganMs, wallTimeOf(replica, Number(commitTs >> 16n)));
       const segments = disk.list(directory).filter((name) => name.endsWith(".segment"));
       await emptyFolder(node, directory, new Set(segments));

@@ -150,10 +150,17 @@ test("risks: a certificate is reported from 30 days before it expires", () => {
 });
 
 test("risks: an old feature level is reported with the fixes that it lacks", () => {
-  const found = risks({}, { featureLevel: 1 });
+  const found = risks({}, { featureLevel: 1 }).slice(1);
   expect(found).toMatchObject([{ name: "old-feature-level", level: "advisory" }]);
   expect(found[0].what).toMatch(/level 1 lacks .*JSONPath conditions.*backup nonces.*ACKED/);
   expect(found[0].todo).toMatch(/^run `strongroom upgrade`/);
   expect(risks({}, { featureLevel: 1, keyring: { keys: [] } })[0].todo).toMatch(/^encrypt/);
   expect(risks({}, { featureLevel: 1, clients: null })).toEqual([]);
+});
+
+test("risks: visible structure is reported until the files of level 2 have been rewritten", () => {
+  const visible = { name: "visible-structure", level: "serious" };
+  expect(risks({}, { featureLevel: 2 })[0]).toMatchObject(visible);
+  expect(risks({}, { featureLevel: 3, oldFormatKeys: [1, 2] })).toMatchObject([visible]);
+  expect(risks({}, { featureLevel: 3 })).toEqual([]);
 });

@@ -6,7 +6,7 @@
 
 import { dirname, resolve } from "node:path";
 import { isLoopback, parseBind } from "../../base/address.ts";
-import { missingAt } from "../../base/feature-level.ts";
+import { hasFeature, missingAt } from "../../base/feature-level.ts";
 import type { Disk } from "../../base/ports.ts";
 import { splitSpec } from "../../crypto/kek/spec.ts";
 import type { CertificateExpiry } from "../../platform/net/expiry.ts";
@@ -131,6 +131,7 @@ export function placementRisks(
 export interface RiskFacts {
   readonly nowMs: number;
   readonly featureLevel: number;
+  readonly oldFormatKeys?: readonly number[] | undefined;
   readonly maySwapInPlaintext: boolean;
   readonly certificates: readonly CertificateExpiry[];
   readonly keyring: Pick<KeyringInfo, "keys">;
@@ -194,11 +195,28 @@ function migrationRisks({ plaintextInEtcd }: RiskFacts): Found {
   ];
 }
 
-function levelRisks({ featureLevel, keyring, clients }: RiskFacts): Found {
+function levelRisks({ featureLevel, keyring, clients, oldFormatKeys }: RiskFacts): Found {
   // A node that is still waiting for its data does not know the level.
   const missing = clients === null ? [] : missingAt(featureLevel);
   const isEncrypted = keyring.keys.some(({ kekIds }) => kekIds.length > 0);
+  const shown = "show lengths, expiry times and parts of key names to someone without a key";
   return [
+    isEncrypted &&
+      clients !== null &&
+      !hasFeature(featureLevel, "opaque-store") && {
+        name: "visible-structure",
+        level: "serious",
+        what: `at feature level ${featureLevel}, the files ${shown}`,
+        todo: "complete the upgrade with `strongroom upgrade` (docs/operations/upgrade.md)",
+      },
+    oldFormatKeys !== undefined && {
+      name: "visible-structure",
+      level: "serious",
+      what: `files from before the upgrade still ${shown}`,
+      todo:
+        `wait until the old keys (${oldFormatKeys.join(", ")}) have been rotated and rewritten, ` +
+        "and resume a rewrite that was stopped (docs/operations/upgrade.md)",
+    },
     missing.length > 0 && {
       name: "old-feature-level",
       level: "advisory",

@@ -257,10 +257,11 @@ function riskFacts(
   node: ServedNode,
   redis: RedisServer | null,
 ): RiskFacts {
-  const { backup, cluster, featureLevel } = node.metrics().status;
+  const { backup, cluster, featureLevel, oldFormatKeys } = node.metrics().status;
   return {
     nowMs: clock.nowMs(),
     featureLevel,
+    oldFormatKeys,
     keyring: node.keys.keyring(),
     maySwapInPlaintext: maySwapInPlaintext(disk),
     certificates: usedCertificates.list(),

@@ -4,8 +4,11 @@
  * the data.
  * @module
  */
+
 import { StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
+import type { Kek } from "../../control/deks.ts";
+import type { WithKeks } from "../../node/verify/directory.ts";
 import type { VerifyResult } from "../../node/verify/findings.ts";
 import { pathError } from "../../platform/disk/path-errors.ts";
 import type { CliContext } from "../context.ts";
@@ -17,7 +20,12 @@ import { verifyOnline } from "./online.ts";
 
 export interface VerifyParts {
   /** Decrypts every record and log entry. The caller holds the lock. */
-  verifyDirectory(settings: Settings, keks: readonly string[], disk: Disk): Promise<VerifyResult>;
+  verifyDirectory(
+    settings: Settings,
+    keks: readonly string[],
+    disk: Disk,
+    first: WithKeks | null,
+  ): Promise<VerifyResult>;
   /** Locks a data directory. Returns null if a node is using it. */
   lockDirectory(dataDir: string, disk: Disk): { release(): void } | null;
   /** A disk that does not follow links below the directory. @throws VERIFY_UNSAFE_FILE. */
@@ -54,12 +62,17 @@ function isThere(disk: Disk, path: string): boolean {
   }
 }
 
-/** A running node uses its own KEKs, so a mistyped one would go unnoticed. @throws KEK_*. */
-async function requireLoadable(specs: readonly string[]): Promise<void> {
+/** @returns the error of a KEK that cannot be loaded, or null. */
+async function loadKeks(specs: readonly string[], use: WithKeks | null): Promise<Error | null> {
   const { openKeks } = await import("../../crypto/kek/kek-set.ts");
-  const kekSet = await openKeks(specs);
-  kekSet.close();
-  if (kekSet.broken.length > 0) throw kekSet.broken[0].error;
+  const kekSet = await openKeks(specs).catch((error: Error) => error);
+  if (kekSet instanceof Error) return kekSet;
+  try {
+    await use?.(kekSet.keks);
+  } finally {
+    kekSet.close();
+  }
+  return kekSet.broken.at(0)?.error ?? null;
 }
 
 async function opened(
@@ -67,15 +80,19 @@ async function opened(
   parts: VerifyParts,
   { settings, namedKeks }: VerifyRequest,
   disk: Disk,
+  search: WithKeks | null,
 ): Promise<VerifyResult> {
   const dataDir = settings["data-dir"];
   const lock = parts.lockDirectory(dataDir, disk);
   if (lock === null) {
-    if (namedKeks !== undefined) await requireLoadable(namedKeks);
+    const specs = namedKeks ?? (search === null ? [] : keksOf(context, settings));
+    const error = specs.length === 0 ? null : await loadKeks(specs, search);
+    // A running node uses its own KEKs, so a mistyped one would go unnoticed.
+    if (error !== null && namedKeks !== undefined) throw error;
     return await verifyOnline(context, settings);
   }
   try {
-    return await parts.verifyDirectory(settings, keksOf(context, settings), disk);
+    return await parts.verifyDirectory(settings, keksOf(context, settings), disk, search);
   } finally {
     lock.release();
   }
@@ -129,9 +146,22 @@ async function verifyExisting(
   const patterns = patternsOf(texts);
   using untrusted = followsLinks ? null : parts.untrustedDisk(dataDir);
   const disk = untrusted ?? context.disk;
-  const scan = texts.length === 0 ? null : scanDirectory(disk, dataDir, patterns);
-  if (!json && scan !== null) printScan(context, scan);
-  const result = await opened(context, parts, request, disk);
+  let scanning: Promise<PlaintextScan> | undefined;
+  const scanWith = async (keks: readonly Kek[]): Promise<PlaintextScan> => {
+    const { openOuterLayers } = await import("../../node/verify/outer-layers.ts");
+    using layers = await openOuterLayers(disk, dataDir, keks);
+    const scan = scanDirectory(disk, dataDir, patterns, layers);
+    if (!json) printScan(context, scan);
+    return scan;
+  };
+  const once: WithKeks = (keks) => {
+    scanning ??= scanWith(keks);
+    return scanning;
+  };
+  const search = texts.length === 0 ? null : once;
+  // The files are searched even if no KEK is available, or the directory does not open.
+  const result = await opened(context, parts, request, disk, search).finally(() => search?.([]));
+  const scan = (await scanning) ?? null;
   const { corruption, ...rest } = result;
   if (json) context.out(JSON.stringify({ ...rest, damage: corruption, scan }, null, 2));
   else printOpened(context, result);

@@ -1,9 +1,11 @@
 // Goal: without the marker `incoming`, a node has its old store, the whole new one, or none.
+
 import { expect, test } from "vitest";
 import { ByteWriter } from "../../base/bytes.ts";
 import { loadPrimitives } from "../../platform/crypto/primitives.ts";
 import { checkDurability, diskOf, textAt } from "../../platform/testing/durability.ts";
 import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { TestKeys } from "../../storage/store/testing/keys.ts";
 import { encodeHeader, SnapshotChunks } from "./chunks.ts";
 import { ReceivedFiles } from "./files.ts";
 import type { Receiver } from "./receive.ts";
@@ -33,7 +35,11 @@ function receive(disk: MemoryDisk, texts = newFiles, fields = {}, senderSecret =
   // The callback changes the keyring file, which then no longer fits the old store.
   const replacing = async () => expect(storeOf(disk.fork({ kind: "dropped" }))).toBe("marked");
   const receiver = { ...place, disk, dataDir: "/data", primitives, secret, position, replacing };
-  return receiveSnapshot({ ...receiver, scheduler, senderId: "b" }, stream(), () => {});
+  return receiveSnapshot(
+    { ...receiver, scheduler, keys: new TestKeys(), senderId: "b" },
+    stream(),
+    () => {},
+  );
 }
 
 function storeOf(disk: MemoryDisk): string {

@@ -5,24 +5,25 @@
  *
  * Hazard: the sender may be a version that does not verify its files. The receiver may lack their
  * keys until it has opened the new store, so it verifies the checksums of what it has written.
+ * Those of an opaque segment need the key, but every version that sends one can verify it.
  * @module
  */
+
 import { equalBytes } from "../../base/bytes.ts";
-import { StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { DiskFile } from "../../base/ports.ts";
 import type { Position } from "../../control/positions.ts";
-import type { Primitives } from "../../platform/crypto/primitives.ts";
 import { folders, markIncoming } from "../../replica/api/data-directory.ts";
 import { parseName } from "../../storage/store/segments/format/file-names.ts";
+import type { KeySource } from "../../storage/store/segments/format/segment-keys.ts";
 import { requireChecksums } from "../../storage/store/segments/recovery/verified-copy.ts";
 import { decodeHeader, SnapshotChunks } from "./chunks.ts";
 import { emptyFolder, type FilePorts, ReceivedFiles } from "./files.ts";
 import { isCorruption } from "./send.ts";
 
-export interface Receiver extends FilePorts {
+export interface Receiver extends FilePorts, KeySource {
   readonly senderId: string;
   readonly dataDir: string;
-  readonly primitives: Primitives;
   readonly cluster: Buffer;
   readonly group: number;
   readonly secret: Uint8Array;
@@ -33,7 +34,7 @@ export interface Receiver extends FilePorts {
    * @param index - The last entry that the new store contains.
    */
   readonly replacing: (index: number) => Promise<unknown>;
-  /** If present, a corrupted segment is kept, and this function receives its number. */
+  /** If present, a segment that may be corrupted is kept, and this function receives its number. */
   readonly acceptCorrupted?: (number: number) => void;
 }
 
@@ -193,14 +194,19 @@ class IncomingFiles {
 
   /** @throws STORE_DAMAGED, unless the receiver accepts corrupted segments. */
   private async isIntact(): Promise<boolean> {
-    const { disk, scheduler, acceptCorrupted } = this.receiver;
+    const { receiver, directory } = this;
+    const { scheduler, acceptCorrupted } = receiver;
+    const source = { ...receiver, directory, place: receiver };
     const { kind, number } = parseName(this.name);
     if (kind !== "segment") return true;
     try {
-      for (const _ of requireChecksums(disk, this.directory, number)) await scheduler.yieldNow();
+      for (const _ of requireChecksums(source, number)) await scheduler.yieldNow();
       return true;
     } catch (cause) {
-      if (!isCorruption(cause)) throw cause;
+      const lacksKey = isStrongroomError(cause, "CRYPTO_KEY_UNKNOWN");
+      // The sender has verified the segment, unless it was asked not to.
+      if (lacksKey && acceptCorrupted === undefined) return true;
+      if (!lacksKey && !isCorruption(cause)) throw cause;
       if (acceptCorrupted === undefined)
         throw new StrongroomError("STORE_DAMAGED", `as received: ${cause.detail}`, { cause });
       acceptCorrupted(number);

@@ -1,6 +1,3 @@
-// Goal: the format of a command batch never changes. Truncated, padded or out-of-range data is
-// refused, and a count never causes an allocation before its bytes exist.
-// Method: golden vectors, every truncation, and round trips of random batches.
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import {
@@ -173,4 +170,13 @@ test("batch: keysAhead never throws for truncated or invalid data", () => {
     wild.fill(0xff, size, Math.min(size + 4, wild.length));
     expect(keysAheadOf(wild, 16).length).toBeLessThanOrEqual(3);
   }
+});
+
+test("batch: padding consists of at most 255 zeros, and needs its feature level", () => {
+  const finish = (buffer: Buffer, mayBePadded: boolean) => () =>
+    Object.assign(new BatchDecoder(), { buffer, end: buffer.length }).finish(mayBePadded);
+  expect(finish(Buffer.alloc(255), true)).not.toThrow();
+  expect(finish(Buffer.alloc(255), false)).toThrow("FORMAT_TRAILING");
+  expect(finish(Buffer.alloc(256), true)).toThrow("FORMAT_TRAILING");
+  expect(finish(Buffer.of(0, 1, 0), true)).toThrow("FORMAT_TRAILING");
 });

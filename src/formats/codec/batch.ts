@@ -10,6 +10,7 @@
 //              key) | count u32 | commands
 //   code 2     expired keys: argc keys, each deleted if its expiry is at or before the time
 //   code 3     the end of waits in blocking commands: argc × number u64 of a wait of this node
+//   padding    from feature level 3, at most 255 zeros after the last command
 /**
  * Command batches. The encoder appends to one growing buffer, so that a batch can be encrypted and
  * written without an extra copy. The decoder walks the buffer and allocates no objects per command.
@@ -28,6 +29,11 @@ export const commandCodeMin = 0x100;
 
 /** Bytes of hlc, count, budget and value. */
 export const batchHeaderBytes = 20;
+
+const paddingStepBytes = 256;
+/** The length of a payload, which includes its opcode, after padding. */
+export const paddedLength = (bytes: number): number =>
+  Math.ceil(bytes / paddingStepBytes) * paddingStepBytes;
 
 /** Reads a batch. Counts are checked against the remaining bytes. */
 /** The budget of the batch that starts at `at`; 0 if the batch is truncated. */
@@ -182,7 +188,13 @@ export class BatchDecoder {
     return this.buffer.subarray(at, this.at);
   }
 
-  finish(): void {
+  finish(mayBePadded = false): void {
+    if (mayBePadded && this.end - this.at < paddingStepBytes) {
+      const { buffer, end } = this;
+      let { at } = this;
+      while (at < end && buffer[at] === 0) at++;
+      this.at = at;
+    }
     if (this.at !== this.end)
       throw new StrongroomError("FORMAT_TRAILING", "a command batch has trailing bytes");
   }

@@ -6,8 +6,10 @@
  * offsets, so a crash in between changes nothing, and nothing is encrypted again.
  * @module
  */
+
 import { detachBuffer } from "../../base/bytes.ts";
 import type { DiskFile } from "../../base/ports.ts";
+import type { XtsKey } from "../../platform/crypto/primitives.ts";
 import { FrameScanner } from "./scanner.ts";
 
 /** Bytes per read and write, because a run of the store may be large. */
@@ -21,10 +23,17 @@ export class TailChanged extends Error {}
  * nothing but frames and padding in between.
  * @param file - Open for writing through the page cache, in which the frames were found.
  * @param seed - `fileSeed` of the file's number.
+ * @param outer - The key of the file's outer layer, if it has one.
  * @throws Node's errors, or `TailChanged`, because the cache may drop pages that are not on disk,
  *   and the disk may corrupt those that are.
  */
-export function rewriteTail(file: DiskFile, seed: number, from: number, end: number): void {
+export function rewriteTail(
+  file: DiskFile,
+  seed: number,
+  from: number,
+  end: number,
+  outer: XtsKey | null = null,
+): void {
   const piece = Buffer.allocUnsafeSlow(Math.min(pieceBytes, end - from));
   for (let at = from; at < end; at += piece.length) {
     const bytes = file.read(piece.subarray(0, end - at), at);
@@ -33,7 +42,7 @@ export function rewriteTail(file: DiskFile, seed: number, from: number, end: num
   }
   file.sync();
   detachBuffer(piece);
-  const scanner = new FrameScanner(file, { seed, from, end });
+  const scanner = new FrameScanner(file, { seed, from, end, outer });
   while (scanner.next());
   detachBuffer(scanner.buffer);
   if (scanner.end !== end)

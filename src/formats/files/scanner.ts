@@ -8,9 +8,11 @@
  * the scan throws. The scanner only reads.
  * @module
  */
+
 import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { DiskFile } from "../../base/ports.ts";
+import type { XtsKey } from "../../platform/crypto/primitives.ts";
 import {
   alignUp,
   blockBytes,
@@ -19,6 +21,7 @@ import {
   frameSyncedThrough,
   plausibleFrame,
 } from "./framing.ts";
+import { pieceEnd, pieceStart, readPieces } from "./outer-layer.ts";
 
 /** What a scan needs of a file. */
 export type ScannedFile = Pick<DiskFile, "path" | "read" | "size" | "close">;
@@ -31,6 +34,8 @@ export interface ScannedDisk {
 interface ScanOptions {
   /** `fileSeed` of the file's number. */
   readonly seed: number;
+  /** The key of the file's outer layer, if it has one. */
+  readonly outer?: XtsKey | null;
   /** File offset of the first batch, a multiple of the block size. Default: after the header. */
   readonly from?: number;
   /** File offset at which to stop. Default: the size of the file. */
@@ -52,6 +57,7 @@ export class FrameScanner {
   end: number;
   private readonly file: ScannedFile;
   private readonly seed: number;
+  private readonly outer: XtsKey | null;
   private readonly fileEnd: number;
   private cursor: number;
   private windowFrom = 0;
@@ -61,6 +67,7 @@ export class FrameScanner {
   constructor(file: ScannedFile, options: ScanOptions) {
     this.file = file;
     this.seed = options.seed;
+    this.outer = options.outer ?? null;
     this.cursor = options.from ?? blockBytes;
     assert(this.cursor % blockBytes === 0, "a scan must start on a block boundary");
     this.end = this.cursor;
@@ -124,10 +131,12 @@ export class FrameScanner {
     if (position + bytes > this.fileEnd) return false;
     const within = position - this.windowFrom;
     if (within >= 0 && within + bytes <= this.windowLength) return true;
-    if (bytes > this.buffer.length) this.buffer = Buffer.allocUnsafeSlow(alignUp(bytes));
-    this.windowFrom = position;
-    const wanted = Math.min(this.buffer.length, this.fileEnd - position);
-    this.windowLength = this.file.read(this.buffer.subarray(0, wanted), position);
-    return this.windowLength >= bytes;
+    const from = pieceStart(position);
+    const needed = pieceEnd(position + bytes) - from;
+    if (needed > this.buffer.length) this.buffer = Buffer.allocUnsafeSlow(alignUp(needed));
+    this.windowFrom = from;
+    const wanted = Math.min(this.buffer.length, this.fileEnd - from);
+    this.windowLength = readPieces(this.file, this.outer, this.buffer.subarray(0, wanted), from);
+    return from + this.windowLength >= position + bytes;
   }
 }

@@ -46,11 +46,17 @@ export const readListed = (bytes: Uint8Array): MarkedOrder =>
  * failing.
  * @throws ERASE_BLOCKED.
  */
-export function requireUploads({ backup }: ErasureReplica): void {
+export function requireUploads(replica: ErasureReplica): void {
+  const problem = uploadProblem(replica);
+  if (problem !== null)
+    throw new StrongroomError("ERASE_BLOCKED", `the backup is failing: ${problem}`);
+}
+
+/** Null unless the backup's uploads are failing. */
+export function uploadProblem({ backup }: ErasureReplica): string | null {
   const problem = backup?.status().problem ?? "";
   // Denied deletions do not affect the uploads. They only delay the certificate.
-  if (problem !== "" && !problem.includes("[DESTINATION_DELETE_DENIED]"))
-    throw new StrongroomError("ERASE_BLOCKED", `the backup is failing: ${problem}`);
+  return problem === "" || problem.includes("[DESTINATION_DELETE_DENIED]") ? null : problem;
 }
 
 /**

@@ -8,6 +8,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { Signer } from "../../crypto/signature.ts";
+import { opaqueSince } from "../../replica/keystate/old-format.ts";
 import type { CycleRow } from "../../replica/shared/erasure-rows.ts";
 import { hasUnknownBackup } from "../backup-keys.ts";
 import type { OldBackups } from "./backups.ts";
@@ -44,11 +45,16 @@ export function lastCertificate({ erasures }: ErasureReplica) {
   return erasures.get("certificate", Math.min(next, ...waiting) - 1);
 }
 
-function uncheckedOf(replica: ErasureReplica): string[] {
+const watchFilter =
+  "the WATCH filter, which keeps ten bits of a hash of erased key names: this erasure began " +
+  "below feature level 3, and the files of the lower levels show these bits without a key";
+
+function uncheckedOf(replica: ErasureReplica, cycle: CycleRow): string[] {
   const { cluster } = replica;
   return [
     ...(hasUnknownBackup(replica) ? ["the backup: the leader runs without --backup"] : []),
     ...(cluster === null ? [] : ["the files and snapshots of etcd"]),
+    ...(opaqueSince(replica.control) > cycle.index ? [watchFilter] : []),
     ...plaintextCopies(replica),
     "freed blocks of disks, snapshots of volumes, and copies of data directories",
     "exports, and the memory of processes",
@@ -85,7 +91,7 @@ function factsOf(replica: ErasureReplica, cycle: CycleRow): Omit<Statement, "pub
     removedNodes: Object.values(cycle.holders).filter((name) => !checked.has(name)),
     oldestBackup: backup === null ? null : timeOf(backup.status().oldestMs),
     keksToDestroy: cycle.keks,
-    unchecked: uncheckedOf(replica),
+    unchecked: uncheckedOf(replica, cycle),
     previous: previous?.toString("hex") ?? null,
   };
 }

@@ -2,6 +2,7 @@
  * Corrupts records in the store of a stopped node.
  * @module
  */
+
 import { kindPut } from "../../formats/codec/record.ts";
 import {
   alignUp,
@@ -13,6 +14,7 @@ import {
 } from "../../formats/files/framing.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
+import { innerFiles, withOuterLayer } from "../../storage/store/testing/outer-layer.ts";
 import { openTestNode, type TestNode } from "./harness.ts";
 
 /** Longer than every other record of a small store. */
@@ -25,7 +27,7 @@ const largeBytes = 3000;
  */
 export function rotStore(disk: MemoryDisk, bytesMin = largeBytes, every = 1): void {
   let found = 0;
-  for (const [path, bytes] of disk.contents()) {
+  for (const [path, bytes] of innerFiles(disk.contents())) {
     if (!path.endsWith(".segment")) continue;
     for (let at = blockBytes; at + frameHeaderBytes < bytes.length; ) {
       const length = bytes.readUInt32BE(at);
@@ -38,7 +40,7 @@ export function rotStore(disk: MemoryDisk, bytesMin = largeBytes, every = 1): vo
 
 /** The frames of the records that are about as long as a value of this size. */
 export function* recordsOfSize(disk: MemoryDisk, valueBytes: number) {
-  for (const [path, bytes] of disk.contents()) {
+  for (const [path, bytes] of innerFiles(disk.contents())) {
     const number = Number(/\/store\/(\d+)\.segment$/.exec(path)?.[1] ?? 0);
     for (let at = blockBytes; number > 0 && at + frameHeaderBytes < bytes.length; ) {
       const length = bytes.readUInt32BE(at);
@@ -51,19 +53,22 @@ export function* recordsOfSize(disk: MemoryDisk, valueBytes: number) {
 
 /**
  * Flips a bit in each record that is about as long as a value of this size.
- * @param isForged - Also correct the checksum, as an attacker would.
+ * @param isForged - Also correct the checksum, which needs the key of the outer layer.
  * @returns the number of such records.
  */
 export function corruptValue(disk: MemoryDisk, valueBytes: number, isForged = false): number {
   const found = [...recordsOfSize(disk, valueBytes)];
   for (const { path, number, bytes, at, length } of found) {
-    const crc = bytes.readUInt32BE(at + 4);
+    if (!isForged) {
+      disk.rot(path, at + (length >> 1));
+      continue;
+    }
     bytes[at + (length >> 1)] ^= 1;
-    disk.rot(path, at + (length >> 1));
-    const synced = frameSyncedThrough(bytes, at);
-    if (isForged) writeFrameHeader(bytes, at, length, fileSeed(number), at, synced);
-    const change = crc ^ bytes.readUInt32BE(at + 4);
-    for (let n = 0; n < 4; n++) disk.rot(path, at + 7 - n, (change >>> (8 * n)) & 0xff);
+    writeFrameHeader(bytes, at, length, fileSeed(number), at, frameSyncedThrough(bytes, at));
+    const files = disk.contents();
+    const forged = withOuterLayer(files, path, bytes);
+    for (const [n, byte] of (files.get(path) as Buffer).entries())
+      if (byte !== forged[n]) disk.rot(path, n, byte ^ forged[n]);
   }
   return found.length;
 }

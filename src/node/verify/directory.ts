@@ -172,15 +172,20 @@ export async function verifyWithKeks(
   return findings;
 }
 
+/** Other work that needs the KEKs. One from the environment can be opened only once. */
+export type WithKeks = (keks: readonly Kek[]) => Promise<unknown>;
+
 /** @throws DATA_DIR_EMPTY, DATA_DIR_INCOMPLETE, SIDECAR_*, KEK_* if nothing can be checked. */
 export async function verifyDirectory(
   deps: VerifyDeps,
   dataDir: string,
   specs: readonly string[],
+  first: WithKeks | null = null,
 ): Promise<VerifyResult> {
   requireData(deps.disk, dataDir);
   const opened = await openKeks(specs);
   try {
+    await first?.(opened.keks);
     const result = await verifyWithKeks(deps, dataDir, opened.keks);
     // Otherwise the operator would assume that this KEK can also unlock the directory.
     if (result.corruption.length === 0 && opened.broken.length > 0) throw opened.broken[0].error;

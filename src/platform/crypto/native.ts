@@ -8,7 +8,14 @@
 import type { EncodeRecords, NativeAddon } from "../native/native.ts";
 import { checkTable } from "./bounds.ts";
 import { checkAeadKey, nodePrimitives } from "./node.ts";
-import { type AeadKey, keyBytes, type MacKey, openRow, type Primitives } from "./types.ts";
+import {
+  type AeadKey,
+  keyBytes,
+  type MacKey,
+  openRow,
+  type Primitives,
+  type XtsKey,
+} from "./types.ts";
 
 /** An invalid key handle, which the addon rejects. */
 const disposed = -1;
@@ -62,6 +69,16 @@ class NativeAeadKey extends NativeKey implements AeadKey {
 
   open(buffer: Uint8Array, at: number, aadLength: number, textLength: number): boolean {
     return this.addon.open(this.key, buffer, at, aadLength, textLength);
+  }
+}
+
+class NativeXtsKey extends NativeKey implements XtsKey {
+  encrypt(source: Uint8Array, target: Uint8Array, position: number): void {
+    this.addon.xtsEncrypt(this.key, source, target, position);
+  }
+
+  decrypt(buffer: Uint8Array, at: number, length: number, position: number): void {
+    this.addon.xtsDecrypt(this.key, buffer, at, length, position);
   }
 }
 
@@ -121,6 +138,7 @@ export function nativePrimitives(addon: NativeAddon): Primitives {
         },
       };
     },
+    xts: (key) => new NativeXtsKey(addon, collected, addon.xts(key)),
     mac: (key) => new NativeMacKey(addon, collected, addon.mac(key)),
     openMany(keys, buffer, rows, count) {
       checkTable(rows, count, openRow);

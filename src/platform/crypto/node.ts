@@ -4,6 +4,7 @@
  * a key when its KeyObject is garbage-collected.
  * @module
  */
+
 import {
   createCipheriv,
   createDecipheriv,
@@ -16,6 +17,7 @@ import {
 } from "node:crypto";
 import { checkBytes, checkLayout, checkRange, checkTable } from "./bounds.ts";
 import { NodeNonceKey } from "./node-nonces.ts";
+import { NodeXtsKey } from "./node-xts.ts";
 import {
   type AeadKey,
   aadPrefixBytesMax,
@@ -191,6 +193,7 @@ export const nodePrimitives: Primitives = {
     checkAeadKey(keys.subarray(keyBytes), aadPrefix);
     return new NodeNonceKey(keys, aadPrefix);
   },
+  xts: (key) => new NodeXtsKey(key),
   mac(key) {
     checkBytes(key);
     return new NodeMacKey(key);

@@ -6,7 +6,7 @@
 import { loadNative } from "../native/native.ts";
 import { nativePrimitives } from "./native.ts";
 import { nodePrimitives } from "./node.ts";
-import type { Primitives } from "./types.ts";
+import { type Primitives, xtsBlockBytes } from "./types.ts";
 
 export * from "./types.ts";
 
@@ -26,7 +26,7 @@ function nativeOrNull(): Primitives | null {
 }
 
 /**
- * Compares one nonce, encryption and MAC from both implementations, because a miscompiled addon is
+ * Compares the output of each algorithm from both implementations, because a miscompiled addon is
  * worse than none.
  */
 function agrees(one: Primitives, other: Primitives): boolean {
@@ -41,7 +41,12 @@ function agrees(one: Primitives, other: Primitives): boolean {
     const mac = primitives.mac(buffer.subarray(0, 70));
     mac.sign(buffer, 0, 70, buffer, 70, 32);
     mac.dispose();
-    return buffer;
+    const blocks = Buffer.alloc(2 * xtsBlockBytes, buffer);
+    const xts = primitives.xts(buffer.subarray(0, 64));
+    xts.encrypt(blocks, blocks, 2 ** 44);
+    xts.decrypt(blocks, 0, 64, xtsBlockBytes - 32);
+    xts.dispose();
+    return Buffer.concat([buffer, blocks]);
   });
   return a!.equals(b!);
 }

@@ -1,7 +1,8 @@
 /**
  * The cryptographic primitives, as a port with two implementations: the native addon, which reuses
  * contexts, and `node:crypto`. Both produce the same bytes and pass the same test suite.
- * AES-256-GCM: NIST SP 800-38D. HMAC: RFC 2104. HKDF: RFC 5869. SHA-256: FIPS 180-4.
+ * AES-256-GCM: NIST SP 800-38D. AES-256-XTS: SP 800-38E. HMAC: RFC 2104. HKDF: RFC 5869.
+ * SHA-256: FIPS 180-4.
  * @module
  */
 
@@ -21,6 +22,12 @@ export const derivedNonceBytes = 8;
 export const aadPrefixBytesMax = 256;
 /** Output size of HMAC-SHA-256 and SHA-256. */
 export const hashBytes = 32;
+/** An AES-256-XTS key consists of the key for the data and the key for the tweak. */
+export const xtsKeyBytes = 2 * keyBytes;
+/** SP 800-38E, section 4: the data unit, which must not exceed 2^20 AES blocks. */
+export const xtsBlockBytes = 4096;
+/** The size of an AES block. XTS encrypts each of these pieces of a data unit independently. */
+export const xtsPieceBytes = 16;
 
 /** Number of integers in a row of `openMany`. */
 export const openRow = 5;
@@ -39,6 +46,8 @@ export interface Primitives {
    * @param aadPrefix - That of the `AeadKey` that will use the nonces.
    */
   nonces(keys: Uint8Array, aadPrefix: Uint8Array): NonceKey;
+  /** @param key - 64 bytes, which are copied. */
+  xts(key: Uint8Array): XtsKey;
   /** @param key - A key of any length, which is copied. */
   mac(key: Uint8Array): MacKey;
   /**
@@ -102,6 +111,18 @@ export interface NonceKey {
   /** For the batch of `AeadKey.sealMany`. */
   deriveMany(buffer: Uint8Array, table: Uint32Array, count: number): void;
   /** Zeroes and frees the keys. Idempotent. */
+  dispose(): void;
+}
+
+/**
+ * AES-256-XTS over the blocks of a file. `position` is an offset in the file, and the tweak is the
+ * number of its block. It authenticates nothing. Throws the same errors as AeadKey.
+ */
+export interface XtsKey {
+  /** Encrypts whole blocks. `target` is either `source` itself, or does not overlap it. */
+  encrypt(source: Uint8Array, target: Uint8Array, position: number): void;
+  /** Decrypts whole pieces in place. */
+  decrypt(buffer: Uint8Array, at: number, length: number, position: number): void;
   dispose(): void;
 }
 

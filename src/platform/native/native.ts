@@ -287,6 +287,9 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
   open(key: number, buffer: Uint8Array, at: number, aadLength: number, textLength: number): boolean;
   /** Each row is (key, at, aadLength, textLength, opened). Sets `opened` to 1 or 0. */
   openMany(buffer: Uint8Array, rows: Uint32Array, count: number): void;
+  xts(key: Uint8Array): number;
+  xtsEncrypt(key: number, source: Uint8Array, target: Uint8Array, position: number): void;
+  xtsDecrypt(key: number, buffer: Uint8Array, at: number, length: number, position: number): void;
   mac(key: Uint8Array): number;
   sign(
     key: number,
@@ -362,7 +365,7 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
   pageOffset(bytes: Uint8Array): number;
 }
 
-const version = 27;
+const version = 28;
 
 /** "-musl" if this process uses the C library of Alpine Linux, which needs its own build. */
 function librarySuffix(): string {

@@ -27,6 +27,7 @@ export async function checkZeroing(
     ...nodePrimitives,
     aead: (...args) => tracked(args[0], nodePrimitives.aead(...args)),
     nonces: (...args) => tracked(args[0], nodePrimitives.nonces(...args)),
+    xts: (...args) => tracked(args[0], nodePrimitives.xts(...args)),
     mac: (...args) => tracked(args[0], nodePrimitives.mac(...args)),
     hkdf(...args) {
       const key = nodePrimitives.hkdf(...args);

@@ -176,6 +176,8 @@ export interface NodeStatus {
   /** The feature level of the database, and the highest one that this node supports. */
   readonly featureLevel: number;
   readonly featureLevelMax: number;
+  /** After an upgrade, the keys that may still have files in an old format. Absent if none. */
+  readonly oldFormatKeys?: readonly number[];
   /** Absent for a node with an embedded log. */
   readonly cluster?: ClusterStatus;
   /** Absent until the node is serving. */

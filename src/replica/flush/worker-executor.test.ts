@@ -28,22 +28,24 @@ test("worker executor: the keys of a job are transferred, not serialized", async
   });
   const key = randomBytes(sealingKeysBytes);
   const macKey = randomBytes(32);
+  const outerKey = randomBytes(64);
   const path = `${directory}/1`;
   const bytes = new Uint8Array(16);
   const file = { path, hintPath: `${path}.hint`, directory, number: 1, header: bytes };
   const writer = { keyId: 1, node16: 1, epoch: 1, prefix: bytes, chainMac: bytes, sealsMax: 9 };
   const begun = await executor.run({
     type: "begin",
-    plan: { ...file, ...writer, subkey: key, macKey },
+    plan: { ...file, ...writer, subkey: key, macKey, outerKey },
   });
   expect(begun).toMatchObject({ ok: true });
   // These jobs are incomplete, and fail once they have arrived.
-  await executor.run({ type: "copy", source: { key } } as unknown as Job);
-  await executor.run({ type: "hint", macKey } as unknown as Job);
-  await executor.run({ type: "inspect", macKey } as unknown as Job);
+  await executor.run({ type: "copy", source: { key, outerKey } } as unknown as Job);
+  await executor.run({ type: "hint", macKey, outerKey } as unknown as Job);
+  await executor.run({ type: "inspect", macKey, outerKey } as unknown as Job);
   const messages = posted.mock.calls.map(([message]) => message as Job);
   expect(messages.map(({ type }) => type)).toEqual(["begin", "copy", "hint", "inspect"]);
-  expect(messages.filter((job) => contains(job, key) || contains(job, macKey))).toEqual([]);
+  for (const secret of [key, macKey, outerKey])
+    expect(messages.filter((job) => contains(job, secret))).toEqual([]);
 });
 
 test("worker executor: the key of a temporary copy is shared, and zeroed on close", async () => {

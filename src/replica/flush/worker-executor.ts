@@ -25,14 +25,17 @@ function withTransferredKeys(job: Job, transfers: ArrayBuffer[]): Job {
   };
   switch (job.type) {
     case "begin": {
-      const { subkey, macKey } = job.plan;
-      return { ...job, plan: { ...job.plan, subkey: copyOf(subkey), macKey: copyOf(macKey) } };
+      const { plan } = job;
+      const keys = { macKey: copyOf(plan.macKey), outerKey: copyOf(plan.outerKey) };
+      return { ...job, plan: { ...plan, ...keys, subkey: copyOf(plan.subkey) } };
     }
-    case "copy":
-      return { ...job, source: { ...job.source, key: copyOf(job.source.key) } };
+    case "copy": {
+      const { key, outerKey } = job.source;
+      return { ...job, source: { ...job.source, key: copyOf(key), outerKey: copyOf(outerKey) } };
+    }
     case "hint":
     case "inspect":
-      return { ...job, macKey: copyOf(job.macKey) };
+      return { ...job, macKey: copyOf(job.macKey), outerKey: copyOf(job.outerKey) };
     default:
       return job;
   }

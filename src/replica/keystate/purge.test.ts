@@ -7,6 +7,7 @@ import { openKek } from "../../crypto/kek/open.ts";
 import { fresh, openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { until } from "../../platform/testing/wait.ts";
+import { bothLayers } from "../../storage/store/testing/outer-layer.ts";
 import type { Replica } from "../replica.ts";
 
 const request = (n: number): string => n.toString(16).padStart(32, "0");
@@ -38,7 +39,7 @@ function formsOf(disk: MemoryDisk, keyId: number, by?: string): Buffer[] {
 }
 
 function holders(disk: MemoryDisk, forms: readonly Buffer[]): string[] {
-  return [...disk.contents()]
+  return [...bothLayers(disk.contents())]
     .filter(([, bytes]) => forms.some((form) => bytes.includes(form)))
     .map(([path]) => path);
 }

@@ -4,9 +4,12 @@
  * them.
  * @module
  */
+
 import { StrongroomError } from "../../base/errors.ts";
+import { hasFeature } from "../../base/feature-level.ts";
 import type { ControlState } from "../../control/state.ts";
 import type { Keystore } from "../../crypto/keystore.ts";
+import type { WrappedKey } from "../../formats/codec/wrapped-keys.ts";
 import type { StorageKeys } from "../../storage/store/store.ts";
 
 export class StorageKeyProvider implements StorageKeys {
@@ -72,6 +75,14 @@ export class StorageKeyProvider implements StorageKeys {
   /** False until this node is registered, unless the database has no keys. */
   get mayWrite(): boolean {
     return this.needed === 0 ? !this.refusesPlaintext : this.usable !== null;
+  }
+
+  get opaque(): boolean {
+    return this.state !== null && hasFeature(this.state.featureLevel, "opaque-store");
+  }
+
+  wrapped(keyId: number): readonly WrappedKey[] {
+    return this.state?.keys.get(keyId)?.wrappedKeys ?? [];
   }
 
   isRegistered(keyId: number): boolean {

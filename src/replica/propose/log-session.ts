@@ -4,8 +4,10 @@
  * Subkeys are derived once per session.
  * @module
  */
+
 import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { hasFeature } from "../../base/feature-level.ts";
 import type { ControlState, Incarnation } from "../../control/state.ts";
 import type { Keystore } from "../../crypto/keystore.ts";
 import {
@@ -100,8 +102,9 @@ export class LogSession implements EntrySealer, EntryOpener {
   }
 
   seal(batch: PendingBatch, log: ReplicatedLog): Buffer {
-    const payload = batch.payload();
     const sealed = batch.control === null && this.keyId !== 0 && this.state.logCutover !== 0;
+    batch.isPadded = sealed && hasFeature(this.state.featureLevel, "padded-entries");
+    const payload = batch.payload();
     batch.keyId = sealed ? this.keyId : 0;
     const bytes = payload.length + (sealed ? sealedEntryOverhead : entryHeaderBytes);
     const entry = log.allocate?.(bytes) ?? Buffer.allocUnsafe(bytes);

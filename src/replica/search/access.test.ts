@@ -1,9 +1,11 @@
 // Goal: search reveals nothing that a user may not read, nothing internal, and nothing deleted, and
 // it leaves no plaintext on the disk.
 // @module-tag virtual-time
+
 import { expect, test } from "vitest";
 import { fresh } from "../../node/testing/harness.ts";
 import { until } from "../../platform/testing/wait.ts";
+import { bothLayers } from "../../storage/store/testing/outer-layer.ts";
 import { type Plain, SearchClient } from "./testing/client.ts";
 import { openSearchNode } from "./testing/rig.ts";
 
@@ -163,7 +165,7 @@ test("access: neither definitions nor terms are readable on the disk", async () 
   );
   expect(await client.keys("marker-alias", "markerword")).toHaveLength(1);
   await client.node.node.engine.checkpoint();
-  const files = [...disk.contents()];
+  const files = [...bothLayers(disk.contents())];
   expect(files.length).toBeGreaterThan(2);
   for (const [path, bytes] of files) expect(bytes.includes("marker"), path).toBe(false);
 });

@@ -1,6 +1,7 @@
 // Goal: every copy of a database answers the same queries, whether it comes from a snapshot, a
 // backup or an export, and neither backups nor disks reveal documents, terms or definitions.
 // @module-tag virtual-time
+
 import { expect, onTestFinished, test, vi } from "vitest";
 import { LeaderSpread } from "../../cluster/spread-leaders.ts";
 import { closeAll, inStep, leaderOf, TestCluster } from "../../cluster/testing/nodes.ts";
@@ -11,6 +12,7 @@ import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
 import { runSeed } from "../../platform/testing/sized.ts";
 import { until } from "../../platform/testing/wait.ts";
+import { bothLayers } from "../../storage/store/testing/outer-layer.ts";
 import { Indexer } from "./indexer.ts";
 import { type Plain, SearchClient } from "./testing/client.ts";
 import { SearchCluster } from "./testing/groups.ts";
@@ -61,7 +63,7 @@ test("copies: a restore and an export have the indexes, and backups hide them", 
   expect(expected[0]).toEqual(["marker:1"]);
   expect(await rig.restored({}, answersOf)).toEqual(expected);
   expect(objects.objects.size).toBeGreaterThan(2);
-  expect(revealing([...objects.objects, ...own.contents()])).toEqual([]);
+  expect(revealing([...objects.objects, ...bothLayers(own.contents())])).toEqual([]);
 
   const disk = new MemoryDisk();
   disk.makeDirectory("/out");
@@ -96,7 +98,7 @@ test("copies: a node that takes a snapshot answers as the leader does", async ()
   await fill(client, 20);
   await inStep(nodes);
   expect(await answersOf(nodes[2])).toEqual(await answersOf(client.node));
-  expect(revealing((cluster.disks.get("c") as MemoryDisk).contents())).toEqual([]);
+  expect(revealing(bothLayers((cluster.disks.get("c") as MemoryDisk).contents()))).toEqual([]);
 });
 
 test("copies: a follower is not ready, and gets no leadership, until its first build", async () => {

@@ -266,6 +266,11 @@ export interface Keyspace extends Features {
    * replaced it.
    */
   numberOf(keyspaceId: number): number;
+  /**
+   * Resets the WATCH filter, whose buckets reveal bits of the names of deleted keys. A transaction
+   * that is skipped as a result is proposed again.
+   */
+  forgetDeletions(): void;
   /** The timeline of the group's backup. See `commands/server/backup-rows.ts`. */
   readonly backup: TextRows;
   /**

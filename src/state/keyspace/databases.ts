@@ -199,6 +199,10 @@ export class Databases implements Keyspace, SharedState {
     this.remappedKeys?.(one, other);
   }
 
+  forgetDeletions(): void {
+    if (this.has("erased-watch-filter")) this.resident.deletions.noteAll(this.resident.index);
+  }
+
   /**
    * Marks every key as possibly deleted, because FLUSHDB and SWAPDB do not log per-key deletions.
    * If the command is the first of its entry, the previous index is enough: a key that was absent

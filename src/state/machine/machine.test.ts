@@ -305,8 +305,13 @@ test("machine: every truncation of a batch halts, and so do extra bytes", () => 
     expectHalt(rig, () => rig.payload(opcode.batch, body.subarray(0, size)), "FORMAT_TRUNCATED");
   }
   const rig = new Rig();
-  const longer = Buffer.concat([body, Buffer.alloc(1)]);
+  const longer = Buffer.concat([body, Buffer.of(1)]);
   expectHalt(rig, () => rig.payload(opcode.batch, longer), "FORMAT_TRAILING");
+  const padded = Buffer.concat([body, Buffer.of(0)]);
+  new Rig().payload(opcode.batch, padded);
+  const older = new Rig();
+  Object.assign(older.databases.control, { featureLevel: 2 });
+  expectHalt(older, () => older.payload(opcode.batch, padded), "FORMAT_TRAILING");
 });
 
 test("machine: entries that the encoder never makes halt", () => {

@@ -206,7 +206,7 @@ export class StateMachine {
       }
       this.applyNext(index, ordinal, sink);
     }
-    reader.finish();
+    reader.finish(this.databases.has("padded-entries"));
   }
 
   private place(index: number, ordinal: number): void {

@@ -5,8 +5,10 @@
  * value and never silently omits one.
  * @module
  */
+
 import { noLogDigest } from "../../formats/codec/log-entry.ts";
 import type { CommitFields, ControlRecord } from "../../formats/codec/record.ts";
+import type { WrappedKey } from "../../formats/codec/wrapped-keys.ts";
 
 export type { ControlRecord } from "../../formats/codec/record.ts";
 
@@ -263,6 +265,10 @@ export interface Store {
 export interface StorageKeys {
   /** False while `active` may throw, because the node is not registered. Default: true. */
   readonly mayWrite?: boolean;
+  /** True if new encrypted segments get the outer layer. */
+  readonly opaque: boolean;
+  /** The wrapped copies of a key, which are none if the keyring does not have it yet. */
+  wrapped(keyId: number): readonly WrappedKey[];
   active(): { readonly keyId: number; readonly node16: number; readonly epoch: number };
   /**
    * Returns the key that signs manifests (0 if there is none), and whether new segments are

@@ -3,18 +3,24 @@
  * or restart processes.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
+import { readHeaderBlock } from "../../../src/formats/files/header.ts";
+import { NodeDisk } from "../../../src/platform/disk/disk.ts";
+import { isOpaque } from "../../../src/storage/store/testing/outer-layer.ts";
 import { program } from "../../support/program.ts";
 import { requireAlarm } from "../checks.ts";
 import { adminOf, type Cluster } from "../cluster.ts";
 import type { Operator } from "../operator.ts";
 
-/** The path of the program of 1.0.0-rc.1. */
-export function firstRelease(): string {
-  const script = join(import.meta.dirname, "../../../scripts/first-release.sh");
-  return String(execFileSync("sh", [script], { stdio: ["ignore", "pipe", "inherit"] })).trim();
+/** The path of the program of 1.0.0-rc.1 or 1.0.0-rc.2. */
+export function oldRelease(which: "first" | "second"): string {
+  const script = join(import.meta.dirname, "../../../scripts/old-release.sh");
+  return String(
+    execFileSync("sh", [script, which], { stdio: ["ignore", "pipe", "inherit"] }),
+  ).trim();
 }
 
 export async function joinNode(operator: Operator, group: number): Promise<void> {
@@ -87,7 +93,7 @@ export async function upgrade(operator: Operator): Promise<void> {
   const old = await operator.pick();
   if ((await adminOf(old).status()).node.featureLevel === 1) {
     await cluster.stop(old);
-    old.program = firstRelease();
+    old.program = oldRelease("first");
     await cluster.start([old]);
     await writer.check();
     await operator.requireRefusal("upgrade", await operator.pick(), /UPGRADE_REFUSED/);
@@ -98,6 +104,19 @@ export async function upgrade(operator: Operator): Promise<void> {
     await cluster.site.eventually(`${node.name} is at the newest level`, async () => {
       const { featureLevel, featureLevelMax } = (await adminOf(node).status()).node;
       assert.equal(featureLevel, featureLevelMax);
+    });
+  await untilRewritten(cluster);
+}
+
+/** The nodes accept the risk `visible-structure`, so this looks at their files. */
+async function untilRewritten({ site, running }: Cluster): Promise<void> {
+  for (const { name, dataDir } of running)
+    await site.eventually(`${name} has only opaque segments`, async () => {
+      const store = join(dataDir, "store");
+      const disk = new NodeDisk();
+      const segments = disk.list(store).filter((file) => file.endsWith(".segment"));
+      const old = segments.filter((file) => !isOpaque(readHeaderBlock(disk, join(store, file))));
+      assert.deepEqual(old, []);
     });
 }
 

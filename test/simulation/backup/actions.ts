@@ -3,6 +3,7 @@
  * of the database run beside the cluster with its settings.
  * @module
  */
+
 import { StrongroomError } from "../../../src/base/errors.ts";
 import { convertDirectory, openNode, type StrongroomNode } from "../../../src/node/open.ts";
 import { smallOptions } from "../../../src/node/testing/harness.ts";
@@ -14,7 +15,7 @@ import { secret } from "../clients.ts";
 import type { Cluster } from "../cluster.ts";
 import { EtcdStore } from "../etcd/store.ts";
 import { faults, later, replaceEtcd } from "../faults.ts";
-import { type Machine, Stray } from "../machine.ts";
+import { type Machine, newestLevel, Stray } from "../machine.ts";
 import type { Action } from "../operator.ts";
 import { Actor, Finding, NoAnswer } from "../world.ts";
 import { Database, guests } from "./database.ts";
@@ -104,7 +105,7 @@ export async function runStray(cluster: Cluster): Promise<void> {
   if (restored == null) return;
   const stray = new Stray(`stray${cluster.requestId().slice(0, 4)}`, groups[0]);
   stray.disk = restored.disk;
-  stray.levelMax = 2;
+  stray.levelMax = newestLevel;
   stray.hasOwnId = true;
   stray.start();
   await world.until(() => stray.process === null, 3000);

@@ -3,6 +3,7 @@
  * databases had.
  * @module
  */
+
 import { overviewOf } from "../../../src/backup/read/overview.ts";
 import { type Cut, planRestore } from "../../../src/backup/read/plan.ts";
 import { Timelines } from "../../../src/backup/read/timeline.ts";
@@ -16,7 +17,7 @@ import { MemoryDisk } from "../../../src/platform/testing/memory-disk.ts";
 import type { Replica } from "../../../src/replica/replica.ts";
 import type { Cluster } from "../cluster.ts";
 import { pointOf } from "../lineage.ts";
-import { builds, kekOf } from "../machine.ts";
+import { builds, kekOf, newestLevel } from "../machine.ts";
 import { Actor } from "../world.ts";
 import { type Database, type Recorded, stateOf } from "./database.ts";
 import type { Destination } from "./destination.ts";
@@ -28,7 +29,7 @@ export const replicaOf = (node: StrongroomNode): Replica =>
 
 /** The resources of a process on a machine outside the cluster. */
 export function depsOf({ world }: Cluster, actor: Actor, disk: MemoryDisk) {
-  const own = { disk, host: actor.name, build: builds(2), openKek: kekOf(world) };
+  const own = { disk, host: actor.name, build: builds(newestLevel), openKek: kekOf(world) };
   return { ...world.portsOf(actor), ...own } satisfies NodeDeps;
 }
 

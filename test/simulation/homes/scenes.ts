@@ -5,6 +5,7 @@
  * of the run then find.
  * @module
  */
+
 import { newHistoryId } from "../../../src/control/document.ts";
 import { KeyringFileKeeper } from "../../../src/control/keeper.ts";
 import { smallOptions } from "../../../src/node/testing/harness.ts";
@@ -14,7 +15,7 @@ import { EtcdService } from "../etcd/service.ts";
 import { EtcdStore } from "../etcd/store.ts";
 import { replaceEtcd } from "../faults.ts";
 import { need } from "../heal.ts";
-import { type Machine, Stray } from "../machine.ts";
+import { type Machine, newestLevel, Stray } from "../machine.ts";
 import { command } from "../operator.ts";
 import { Finding } from "../world.ts";
 import { requireOneOwner, requireRouting, seesLeaderOf } from "./checks.ts";
@@ -51,7 +52,11 @@ async function copyOf(machine: Machine, isRestored: boolean): Promise<Stray> {
   const { group } = machine;
   await command(machine, "checkpoint", (node) => node.checkpoint());
   const stray = new Stray(`stray${group.cluster.requestId().slice(0, 4)}`, group);
-  Object.assign(stray, { disk: machine.disk.fork({ kind: "kept" }), levelMax: 2, hasOwnId: true });
+  Object.assign(stray, {
+    disk: machine.disk.fork({ kind: "kept" }),
+    levelMax: newestLevel,
+    hasOwnId: true,
+  });
   const node = machine.process?.replica?.node;
   if (!isRestored || node === undefined) return stray;
   const historyId = newHistoryId(node.random);

@@ -1,32 +1,35 @@
 /**
- * `npm run test:upgrade`: upgrades databases from the real 1.0.0-rc.1 under load. See
+ * `npm run test:upgrade`: upgrades databases from the real 1.0.0-rc.1 or rc.2 under load. See
  * docs/development/testing.md.
  * @module
  */
 import assert from "node:assert/strict";
 import { randomInt } from "node:crypto";
 import { rmSync } from "node:fs";
-import { Argument, Command } from "commander";
+import { Argument, Command, Option } from "commander";
 import { Run } from "./run.ts";
 import { scenarios } from "./scenarios.ts";
 
 const names = Object.keys(scenarios);
 const command = new Command("npm run test:upgrade --")
   .description(
-    "Creates databases with 1.0.0-rc.1, and upgrades, downgrades and restores them under load. " +
+    "Creates databases with a release, and upgrades, downgrades and restores them under load. " +
       "Exits with status 1 after a finding.",
   )
   .addArgument(new Argument("[scenario...]", "run only these").choices(names))
   .option("--seed <n>", "seed of the random commands", Number, randomInt(1_000_000))
+  .addOption(
+    new Option("--from <release>", "the old version").choices(["rc.1", "rc.2"]).default("rc.1"),
+  )
   .parse();
-const { seed } = command.opts<{ seed: number }>();
+const { seed, from } = command.opts<{ seed: number; from: string }>();
 
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
   process.on(signal, () => process.exit(1));
 
 let findings = 0;
 for (const name of command.args.length > 0 ? command.args : names) {
-  const run = new Run(seed);
+  const run = new Run(seed, from === "rc.1" ? "first" : "second");
   process.on("exit", () => void run.close());
   console.log(`${name} with seed ${seed} in ${run.site.directory}`);
   try {

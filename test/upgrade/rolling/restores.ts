@@ -7,7 +7,7 @@ import { cpSync, rmSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { currentTimelines } from "../../lifecycle/procedures/backup.ts";
 import { recover } from "../../lifecycle/procedures/machines.ts";
-import { programs, type Run, type Version } from "./run.ts";
+import type { Run, Version } from "./run.ts";
 
 const contentsOf = ({ cluster, traffic }: Run) =>
   Promise.all(cluster.groups.map((group) => traffic.contentsAt(cluster.runningIn(group)[0])));
@@ -45,7 +45,7 @@ export async function restore(run: Run, moment: Moment, version: Version): Promi
   const nodes = groups.map((group) => cluster.add(group));
   const plan = site.path(`plan-${nodes[0].name}.json`);
   for (const at of nodes) {
-    at.program = programs[version];
+    at.program = run.programs[version];
     const part = cluster.isSingleNode ? "" : ` --cluster --plan ${plan} --group ${at.group}`;
     const time = at.group === 0 ? ` --time ${moment.time}` : "";
     await operator.run(`backup restore --data-dir ${at.dataDir}${time}${part}`, {

@@ -3,23 +3,26 @@
  * follow each of them.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { thisBuild } from "../../../src/base/feature-level.ts";
+import { structureIn } from "../../../src/node/testing/structure.ts";
 import { Choices } from "../../differential/random.ts";
 import { filesWithPlaintext } from "../../lifecycle/checks.ts";
 import { adminOf, Cluster, type Node } from "../../lifecycle/cluster.ts";
 import { Operator } from "../../lifecycle/operator.ts";
-import { firstRelease } from "../../lifecycle/procedures/machines.ts";
+import { oldRelease } from "../../lifecycle/procedures/machines.ts";
 import { marker, Site } from "../../lifecycle/site.ts";
 import { Writer } from "../../lifecycle/writer.ts";
+import { filesBelow } from "../../support/inner-files.ts";
 import { program } from "../../support/program.ts";
 import { examples, resultAt, runExample, writeOnlyUser } from "../examples.ts";
 import { addDocuments, checkSearches } from "./searches.ts";
 import { failureTimeoutMs, keyIn, randomUser, Traffic } from "./traffic.ts";
 
-export const programs = { old: firstRelease(), new: program };
-export type Version = keyof typeof programs;
+export type Version = "old" | "new";
 
+const expiryMs = Date.now() + 86_400_000;
 const healthPort = 11390;
 const appUser = ["app", "on", `~${marker}:*`, "+@all", "-@dangerous"];
 
@@ -29,9 +32,12 @@ export class Run {
   readonly operator: Operator;
   readonly traffic: Traffic;
   /** The feature level that all nodes must have. */
-  level = 1;
+  level: number;
+  readonly programs: Readonly<Record<Version, string>>;
 
-  constructor(seed: number) {
+  constructor(seed: number, release: "first" | "second") {
+    this.level = release === "first" ? 1 : 2;
+    this.programs = { old: oldRelease(release), new: program };
     const { cluster } = this;
     this.operator = new Operator(cluster, new Writer(cluster), new Choices(seed), "follower");
     this.traffic = new Traffic(cluster, new Choices(seed));
@@ -48,13 +54,14 @@ export class Run {
       ...(!cluster.isSingleNode && { "failure-timeout": `${failureTimeoutMs / 1000}s` }),
       ...(groups > 1 && { groups }),
     });
-    for (const node of nodes) node.program = programs.old;
+    for (const node of nodes) node.program = this.programs.old;
     if (!cluster.isSingleNode) await cluster.etcd.create();
     await cluster.start(nodes);
     for (const group of cluster.groups) {
       const leader = await cluster.leaderOf(group);
       for (const user of [appUser, writeOnlyUser, randomUser])
         await cluster.send(leader, "ACL", "SETUSER", ...user, `>${cluster.passwords[0]}`);
+      await cluster.send(leader, "SET", keyIn(group, "expiring"), "v", "PXAT", `${expiryMs}`);
     }
     await this.operator.writer.addTenant();
     await addDocuments(cluster);
@@ -63,9 +70,9 @@ export class Run {
 
   /** Step 2 of the guide, for one node. */
   async install(version: Version, node: Node): Promise<void> {
-    if (node.program !== programs[version])
+    if (node.program !== this.programs[version])
       await this.restart(node, async () => {
-        node.program = programs[version];
+        node.program = this.programs[version];
       });
   }
 
@@ -77,7 +84,7 @@ export class Run {
       await (leads ? traffic.duringHandover(() => cluster.stop(node)) : cluster.stop(node));
       await work();
       // The guide explains why `/readyz` is unreliable in the old version.
-      if (node.program === programs.old) return cluster.start([node]);
+      if (node.program === this.programs.old) return cluster.start([node]);
       cluster.launch(node);
       await site.eventually(`${node.name} is ready`, async () => {
         const response = await fetch(`http://${node.host}:${healthPort}/readyz`);
@@ -101,8 +108,8 @@ export class Run {
   /** Makes a node with this version the leader of a group. */
   async lead(version: Version, group: number): Promise<void> {
     const { cluster } = this;
-    if ((await cluster.leaderOf(group)).program === programs[version]) return;
-    const at = cluster.runningIn(group).find((node) => node.program === programs[version]);
+    if ((await cluster.leaderOf(group)).program === this.programs[version]) return;
+    const at = cluster.runningIn(group).find((node) => node.program === this.programs[version]);
     assert(at !== undefined);
     await this.traffic.duringHandover(() => this.operator.run(`cluster failover ${at.id}`, { at }));
     assert.equal(await cluster.leaderOf(group), at);
@@ -111,12 +118,22 @@ export class Run {
   /** Step 4 of the guide. */
   async raise(): Promise<void> {
     const { operator } = this;
-    assert.match(await this.health(), /level 1 lacks .*JSONPath.*strongroom upgrade/);
+    const before = await this.health();
+    assert.match(before, /level \d lacks .*hide their structure.*strongroom upgrade/);
+    assert.match(before, /visible-structure/);
     assert.match(await operator.run("upgrade --check"), /would raise it/);
     await operator.run("upgrade");
     this.level = thisBuild.levelMax;
     await this.checkLevel();
     assert.doesNotMatch(await this.health(), /old-feature-level/);
+    await this.site.eventually("all nodes have rewritten their files", async () =>
+      assert.doesNotMatch(await this.health(), /visible-structure/),
+    );
+  }
+
+  /** What the files of a stopped node show to someone without a key. */
+  structureAt({ dataDir }: Node): string[] {
+    return structureIn(filesBelow(dataDir), expiryMs);
   }
 
   private async checkLevel(): Promise<void> {

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { rotate } from "../../lifecycle/procedures/keys.ts";
 import { initCluster } from "../../lifecycle/procedures/own-etcd.ts";
 import { keepBackup, noteMoment, restore } from "./restores.ts";
-import { programs, type Run } from "./run.ts";
+import type { Run } from "./run.ts";
 
 /** Each version leads the other. With two groups, their leaders differ and exchange slots. */
 async function mixVersions(run: Run): Promise<void> {
@@ -34,11 +34,11 @@ async function refuseDowngrade(run: Run): Promise<void> {
   const { operator } = run;
   const node = await operator.pick();
   await run.restart(node, async () => {
-    node.program = programs.old;
+    node.program = run.programs.old;
     const group = node.group === 0 ? "" : ` --group ${node.group}`;
     const serving = operator.run(`serve --config ${node.config}${group}`, { at: node });
     await assert.rejects(serving, /FEATURE_LEVEL_UNSUPPORTED/);
-    node.program = programs.new;
+    node.program = run.programs.new;
   });
 }
 
@@ -63,12 +63,17 @@ async function upgrade(run: Run, groups: readonly number[]): Promise<void> {
   const after = await noteMoment(run);
   await run.step("the old version no longer starts", () => refuseDowngrade(run));
   await keepBackup(run);
+  for (const node of nodes) assert.deepEqual(run.structureAt(node), []);
   await restore(run, after, "new");
   await restore(run, before, "new");
   await restore(run, before, "old");
+  // The same check must fail at the old level.
+  const [restored] = cluster.running;
+  await cluster.stop(restored);
+  assert.equal(run.structureAt(restored).length, 4);
 }
 
-/** The cluster is formed at level 1, from the files that the old version has left. */
+/** The cluster is formed at the old level, from the files that the old version has left. */
 async function formCluster(run: Run): Promise<void> {
   const { cluster, operator, traffic } = run;
   cluster.isSingleNode = true;
@@ -77,7 +82,7 @@ async function formCluster(run: Run): Promise<void> {
   await run.step("cluster init and cluster join", async () => {
     await traffic.stop();
     await cluster.stop(node);
-    node.program = programs.new;
+    node.program = run.programs.new;
     cluster.isSingleNode = false;
     cluster.hasOwnEtcd = true;
     await initCluster(operator, node);

@@ -13,6 +13,7 @@ export const riskAreas = {
   "single-kek": "encryption",
   "old-key": "encryption",
   "plaintext-in-etcd": "encryption",
+  "visible-structure": "encryption",
   swap: "encryption",
   "no-password": "access",
   "user-without-password": "access",

@@ -82,13 +82,14 @@ export const forgetEvaluated = defineCommand<null>({
   name: "forgetevaluated",
   code: 0x0412,
   arity: 1,
-  summary: "Delete the scripts that only EVAL has stored",
+  summary: "Delete the scripts that only EVAL has stored, and the traces of deleted key names",
   parse: () => null,
   run(context, _, reply) {
     if (removeEvaluated(context.keyspace)) {
       innerOf(context).scripts.forgetScripts();
       context.keyspace.budget.forgetCompiled();
     }
+    context.keyspace.forgetDeletions();
     reply.ok();
   },
 });

@@ -284,6 +284,8 @@ export class OracleKeyspace implements Keyspace {
     random: (database) => this.live(database)[0] ?? null,
   };
 
+  forgetDeletions(): void {}
+
   beginCommand(): void {}
   random(bound: number): number {
     this.drawn = (Math.imul(this.drawn, 1_664_525) + 1_013_904_223) >>> 0;

@@ -356,6 +356,7 @@ export class DryRunKeyspace implements Keyspace {
   get erasures(): TextRows {
     return { all: this.real.erasures.all, set: ignored };
   }
+  forgetDeletions(): void {}
   numberOf(keyspaceId: number): number {
     return this.real.numberOf(keyspaceId);
   }

@@ -39,7 +39,7 @@ describe("fast path", { tags: "addon" }, () => {
       expect(() => rig.cut(10_000, 3, ...whole)).toThrow("FORMAT_TRUNCATED");
       expect(rig.machine.midEntry).toBe(true);
       const longer = new Rig(1, addon);
-      expect(() => longer.cut(10_000, -3, ...whole)).toThrow("FORMAT_TRAILING");
+      expect(() => longer.cut(10_000, -256, ...whole)).toThrow("FORMAT_TRAILING");
     }
   });
 

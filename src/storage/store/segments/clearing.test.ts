@@ -1,10 +1,12 @@
 // Goal: `clearControls` removes old versions of control records from every file and changes nothing
 // else.
+
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../../../platform/testing/memory-disk.ts";
 import type { Store } from "../store.ts";
 import { commitAt, putText, readText } from "../suite.ts";
 import { TestKeys } from "../testing/keys.ts";
+import { bothLayers } from "../testing/outer-layer.ts";
 import { openTestStore } from "../testing/world.ts";
 
 let index = 0;
@@ -33,7 +35,9 @@ test("store: clearing control records removes their old versions from every file
     });
   }
   const holds = (text: string) =>
-    [...disk.contents()].filter(([, bytes]) => bytes.includes(text)).map(([path]) => path);
+    [...bothLayers(disk.contents(), new TestKeys())]
+      .filter(([, bytes]) => bytes.includes(text))
+      .map(([path]) => path);
   expect(holds("secret wrap").length).toBeGreaterThan(1);
   expect(await store.compactor.clearControls([name])).toEqual([]);
   expect(holds("secret wrap")).toEqual([]);

@@ -2,6 +2,7 @@
 // segment, before or during its compaction, cannot get a forged record into a sealed segment.
 // Method: change frames of sealed and unencrypted segments on an in-memory disk and correct the
 // checksums, either just before the compactor reads its input or while the store is closed.
+
 import { expect, test } from "vitest";
 import { controlSequenceAt, recordHeaderBytes } from "../../../formats/codec/record.ts";
 import { loadPrimitives } from "../../../platform/crypto/primitives.ts";
@@ -13,7 +14,9 @@ import {
   isControl,
   isPut,
   isTombstone,
+  readInner,
   withBody,
+  writeInner,
 } from "../testing/frames.ts";
 import { TestKeys } from "../testing/keys.ts";
 import { openTestStore } from "../testing/world.ts";
@@ -25,15 +28,12 @@ const path = segmentPath("/data/store", 1);
 
 /** Changes those frames of segment 1 that `which` selects. */
 function forge(disk: MemoryDisk, which: (frame: Frame) => boolean, edit: (body: Buffer) => void) {
-  const found = framesOf(disk.readFile(path)).filter(which);
+  const found = framesOf(readInner(disk, path)).filter(which);
   expect(found.length).toBeGreaterThan(0);
-  const file = disk.open(path, { mode: "write" });
   for (const frame of found) {
     edit(frame.body);
-    file.write(withBody(1, frame, frame.body), frame.offset);
+    writeInner(disk, path, withBody(1, frame, frame.body), frame.offset);
   }
-  file.sync();
-  file.close();
 }
 
 /**

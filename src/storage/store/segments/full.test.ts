@@ -25,7 +25,7 @@ function runOf(store: TestStore, name: string, text: string): RunBuilder {
 async function nearlyFull(disk: MemoryDisk, keys: TestKeys): Promise<TestStore> {
   const store = openTestStore(disk, keys, { segmentBytes: 64 * 1024 });
   await store.flush(runOf(store, "old", "old value"), commitAt(1));
-  disk.capacityBytes = bytesOf(disk) + 12_288;
+  disk.capacityBytes = bytesOf(disk) + 16_384;
   return store;
 }
 

@@ -1,10 +1,12 @@
 // Goal: the segment store upholds its guarantees about keys, space, full disks and compaction.
+
 import { expect, test } from "vitest";
 import { loadPrimitives } from "../../../platform/crypto/primitives.ts";
 import { MemoryDisk } from "../../../platform/testing/memory-disk.ts";
 import type { Store } from "../store.ts";
 import { commitAt, physicalOf, putText, readText, removeText } from "../suite.ts";
 import { TestKeys } from "../testing/keys.ts";
+import { bothLayers } from "../testing/outer-layer.ts";
 import { openTestStore, storeDirectory } from "../testing/world.ts";
 import { manifestName } from "./format/file-names.ts";
 import { type Job, type JobOutcome, StoreJobs } from "./worker/jobs.ts";
@@ -257,7 +259,8 @@ test("store: a rewrite encrypts an unencrypted store, which then refuses plainte
   await flush(store, (run) => putText(run, "l", "sealed"));
   await store.compactor.rewrite(0);
   await store.close();
-  for (const bytes of disk.contents().values()) expect(bytes.includes("was clear")).toBe(false);
+  for (const bytes of bothLayers(disk.contents(), new TestKeys()).values())
+    expect(bytes.includes("was clear")).toBe(false);
   store = openTestStore(disk, keys, { requireSealed: true });
   expect([readText(store, "k"), readText(store, "l")]).toEqual(["was clear once", "sealed"]);
   await store.close();

@@ -2,11 +2,20 @@
 // older version of a key over the newer one, every reader refuses it.
 // Method: change segments on an in-memory disk as an attacker without keys can, with correct
 // checksums; with both crypto implementations.
+
 import { describe, expect, test } from "vitest";
 import { loadPrimitives } from "../../../platform/crypto/primitives.ts";
 import { MemoryDisk } from "../../../platform/testing/memory-disk.ts";
 import { commitAt, foresee, putText, readText, removeText } from "../suite.ts";
-import { areVersions, type Frame, framesOf, isPut, withBody } from "../testing/frames.ts";
+import {
+  areVersions,
+  type Frame,
+  framesOf,
+  isPut,
+  readInner,
+  withBody,
+  writeInner,
+} from "../testing/frames.ts";
 import { TestKeys } from "../testing/keys.ts";
 import { openTestStore } from "../testing/world.ts";
 import { hintPath, segmentPath } from "./format/file-names.ts";
@@ -18,14 +27,11 @@ const corrupted = "STORE_RECORD_DAMAGED";
 
 /** Overwrites the body of a frame with that of another frame of the same length. */
 function copyOver(disk: MemoryDisk, from: Frame, to: Frame, number = 1): void {
-  const file = disk.open(segmentPath(directory, number), { mode: "write" });
-  file.write(withBody(number, to, from.body), to.offset);
-  file.sync();
-  file.close();
+  writeInner(disk, segmentPath(directory, number), withBody(number, to, from.body), to.offset);
 }
 
 function frames(disk: MemoryDisk, number = 1): Frame[] {
-  return framesOf(disk.readFile(segmentPath(directory, number)));
+  return framesOf(readInner(disk, segmentPath(directory, number)));
 }
 
 /** Copies the oldest version of a key over its newest one. */
@@ -138,11 +144,11 @@ for (const kind of ["node", "native"] as const)
       const newest = all.at(-1) as Frame;
       const oldest = all.find((one) => areVersions(one, newest)) as Frame;
       const path = hintPath(directory, 1);
-      const hint = disk.readFile(path);
+      const hint = readInner(disk, path);
       const offset = Buffer.alloc(4);
       offset.writeUInt32BE(newest.offset);
       hint.writeUInt32BE(oldest.offset, hint.indexOf(offset));
-      disk.replaceFile(path, hint);
+      writeInner(disk, path, hint, 0);
       expect(readText(openTestStore(disk, keys, options), "balance")).toBe("005");
     });
   });

@@ -1,8 +1,9 @@
 /**
  * Changes a segment's frames and corrects every checksum, as an attacker with write access to the
- * disk but no key could.
+ * disk but no key could below feature level 3. Integrity must not depend on the outer layer.
  * @module
  */
+
 import { readSafe64 } from "../../../base/bytes.ts";
 import {
   kindControl,
@@ -18,6 +19,23 @@ import {
   frameHeaderBytes,
   writeFrameHeader,
 } from "../../../formats/files/framing.ts";
+import type { MemoryDisk } from "../../../platform/testing/memory-disk.ts";
+import { TestKeys } from "./keys.ts";
+import { innerFile, withOuterLayer } from "./outer-layer.ts";
+
+/** Reads a file of a store with `TestKeys` below its outer layer. */
+export const readInner = (disk: MemoryDisk, path: string): Buffer =>
+  innerFile(disk.contents(), path, new TestKeys());
+
+/** Durably overwrites bytes of such a file below its outer layer. */
+export function writeInner(disk: MemoryDisk, path: string, bytes: Uint8Array, at: number): void {
+  const inner = readInner(disk, path);
+  inner.set(bytes, at);
+  const file = disk.open(path, { mode: "write" });
+  file.write(withOuterLayer(disk.contents(), path, inner, new TestKeys()), 0);
+  file.sync();
+  file.close();
+}
 
 /** A frame found in a file. */
 export interface Frame {

@@ -11,6 +11,7 @@ import type { StorageKeys } from "../store.ts";
 export class TestKeys implements StorageKeys {
   keyId: number;
   epoch = 1;
+  opaque = true;
   /**
    * Null: the active key signs manifests. Otherwise this key signs them, and data is unencrypted.
    */
@@ -26,6 +27,10 @@ export class TestKeys implements StorageKeys {
 
   active() {
     return { keyId: this.keyId, node16: 7, epoch: this.epoch };
+  }
+
+  wrapped(keyId: number) {
+    return [{ kekId: "test", bytes: Buffer.of(keyId) }];
   }
 
   signing() {

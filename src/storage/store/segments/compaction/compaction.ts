@@ -32,7 +32,12 @@ import {
   hintLengthAt,
   hintOffsetAt,
 } from "../format/hint.ts";
-import { segmentMacKey, segmentSubkey } from "../format/segment-keys.ts";
+import {
+  rawFileKeys,
+  segmentMacKey,
+  segmentOuterKey,
+  segmentSubkey,
+} from "../format/segment-keys.ts";
 import type { PageCacheWarmer } from "../read/page-cache-warmer.ts";
 import type { SegmentReader } from "../read/reader.ts";
 import type { ManifestWriter, StoreKeysAndPaths } from "../state/manifest-writer.ts";
@@ -120,10 +125,10 @@ export class Compaction {
     return "done";
   }
 
-  /** @param key - Zeroed after the job. An executor in another thread works on its own copy. */
-  private async job(job: Job, key?: Uint8Array): Promise<Extract<JobOutcome, { ok: true }>> {
+  /** @param keys - Zeroed after the job. An executor in another thread works on its own copy. */
+  private async job(job: Job, ...keys: Uint8Array[]): Promise<Extract<JobOutcome, { ok: true }>> {
     const outcome = await this.input.executor.run(job);
-    key?.fill(0);
+    for (const key of keys) key.fill(0);
     if (!outcome.ok) throw errorOf(outcome);
     return outcome;
   }
@@ -159,20 +164,20 @@ export class Compaction {
    * authenticates the record bodies of an unencrypted segment, so those are always scanned.
    */
   private async entriesOf(segment: Segment): Promise<DecodedHint> {
-    const { primitives, keys, directory } = this.input;
+    const { directory } = this.input;
     const { number, keyId } = segment.header;
     const { length, lastMac, path } = segment;
     if (keyId !== 0 || segment.deadBytes >= segment.recordBytes) {
       const identity = { keyId, number, length, lastMac };
-      const macKey = segmentMacKey(primitives, keys, segment.header);
+      const keys = rawFileKeys(this.input, segment.header);
       const hints = { path: hintPath(directory, number), segment: path };
-      const job = { type: "hint", ...hints, identity, macKey } as const;
-      const { hint } = await this.job(job, macKey);
+      const job = { type: "hint", ...hints, identity, ...keys } as const;
+      const { hint } = await this.job(job, keys.macKey, keys.outerKey);
       if (hint !== null) return asBuffers(hint);
     }
     const target = scanTarget(segment.header, path, { length, lastMac });
-    const macKey = segmentMacKey(primitives, keys, segment.header);
-    const { hint } = await this.job({ type: "inspect", target, macKey }, macKey);
+    const job = { type: "inspect", target, ...rawFileKeys(this.input, segment.header) } as const;
+    const { hint } = await this.job(job, job.macKey, job.outerKey);
     return asBuffers(hint as DecodedHint);
   }
 
@@ -233,15 +238,16 @@ export class Compaction {
     const { keys, place, primitives } = this.input;
     const { keyId, number } = header;
     const key = keyId === 0 ? segmentMacKey(primitives, keys, header) : segmentSubkey(keys, header);
+    const outerKey = segmentOuterKey(this.input, header);
     const cold = this.parts.warmer.isCold(number);
     const job = {
       type: "copy",
       number: output.header.number,
-      source: { path, number, keyId, key, cold, prefix: storagePrefix(place) },
+      source: { path, number, keyId, key, outerKey, cold, prefix: storagePrefix(place) },
       list: listOf(source, rows, copied),
       commit: { ...emptyCommit, number: ++this.commits, commitTs: this.durableTs() },
     } as const;
-    const outcome = await this.job(job, key);
+    const outcome = await this.job(job, key, outerKey);
     for (const [i, record] of copied.entries()) {
       const offset = outcome.places[i * placeRow];
       const length = outcome.places[i * placeRow + 1];

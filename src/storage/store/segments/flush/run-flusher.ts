@@ -175,6 +175,10 @@ export class RunFlusher {
   private async placeFor(bytes: number): Promise<StreamPlace> {
     if (this.failure !== null) throw this.failure;
     const segment = await this.segmentFor(bytes);
+    // Whatever KEK opens the keys in this run's control records must also open the segments, and a
+    // KEK that has been removed must not.
+    if (this.manifestWriter.hasOutdatedKeys)
+      await this.manifestWriter.exclusive(() => this.writeManifest());
     return { segment, sequence: this.storeState.nextSequence };
   }
 
@@ -186,6 +190,7 @@ export class RunFlusher {
       const { header } = open;
       const same =
         header.keyId === keyId &&
+        header.opaque === (keyId !== 0 && this.input.keys.opaque) &&
         (keyId === 0 || (header.node16 === node16 && header.epoch === epoch));
       const room = open.length === blockBytes || open.length + bytes <= this.input.segmentBytes;
       // Rotate at half of the limit. No run seals more than the other half, so none exceeds it.

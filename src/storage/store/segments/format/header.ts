@@ -4,7 +4,7 @@
  * continued by another.
  *
  * Body of the header block (files/header.ts). Permanent format: change it only by adding a version.
- *   cluster 16 | group u16 | number u32 | clear u8 | key_id u32 | node16 u16 | epoch u16 | salt 32
+ *   cluster 16 | group u16 | number u32 | mode u8 | key_id u32 | node16 u16 | epoch u16 | salt 32
  *   | chain number u64 | chain MAC 32 | MAC 32
  * @module
  */
@@ -23,6 +23,8 @@ export interface SegmentHeader {
   readonly number: number;
   /** 0 if the segment is unencrypted. */
   readonly keyId: number;
+  /** True if the segment and its hint file have the outer layer. */
+  readonly opaque: boolean;
   readonly node16: number;
   /** 0 in an unencrypted segment. */
   readonly epoch: number;
@@ -32,15 +34,18 @@ export interface SegmentHeader {
   readonly chainMac: Buffer;
 }
 
+const modes = { sealed: 0, clear: 1, opaque: 2 } as const;
+
+function modeOf({ keyId, opaque }: SegmentHeader): number {
+  if (keyId === 0) return modes.clear;
+  return opaque ? modes.opaque : modes.sealed;
+}
+
 function bodyBeforeMac(place: SealedPlace, header: SegmentHeader): ByteWriter {
   assert(header.salt.length === saltBytes && header.chainMac.length === macBytes);
   const writer = new ByteWriter(160);
   writer.bytes(place.cluster).u16(place.group).u32(header.number);
-  writer
-    .u8(header.keyId === 0 ? 1 : 0)
-    .u32(header.keyId)
-    .u16(header.node16)
-    .u16(header.epoch);
+  writer.u8(modeOf(header)).u32(header.keyId).u16(header.node16).u16(header.epoch);
   return writer.bytes(header.salt).safe64(header.chainNumber).bytes(header.chainMac);
 }
 
@@ -79,9 +84,10 @@ export interface SegmentPlan {
   readonly keyId: number;
   readonly node16: number;
   readonly epoch: number;
-  /** Key material, 32 bytes each; the writer zeroes its copies. Empty in an unencrypted segment. */
+  /** See segment-keys.ts. The writer zeroes its copies. A key that the segment lacks is empty. */
   readonly subkey: Uint8Array;
   readonly macKey: Uint8Array;
+  readonly outerKey: Uint8Array;
   readonly prefix: Uint8Array;
   readonly chainMac: Uint8Array;
   /** Maximum number of records sealed with the subkey. */
@@ -111,9 +117,10 @@ export function decodeSegmentHeader(
     throw new StrongroomError("STORE_FOREIGN", `${path}: belongs to another cluster or group`);
   const found = reader.u32();
   if (found !== number) throw new StrongroomError("STORE_FOREIGN", `${path}: has number ${found}`);
-  const clear = reader.u8();
+  const mode = reader.u8();
   const header = {
     number,
+    opaque: mode === modes.opaque,
     keyId: reader.u32(),
     node16: reader.u16(),
     epoch: reader.u16(),
@@ -123,8 +130,8 @@ export function decodeSegmentHeader(
   };
   const mac = Buffer.from(reader.bytes(macBytes));
   reader.finish();
-  if (clear > 1 || (clear === 1) !== (header.keyId === 0))
-    throw new StrongroomError("FORMAT_VERSION", `${path}: encryption flag and key id do not match`);
+  if (mode !== modeOf(header))
+    throw new StrongroomError("FORMAT_VERSION", `${path}: encryption mode and key id do not match`);
   return { header, mac };
 }
 

@@ -10,8 +10,12 @@
  *
  * The hint does not repeat the bodies of control records: they are read from the segment. The MAC
  * covers them after the other data.
+ *
+ * The file for an opaque segment fills whole blocks, and has the outer layer after its label:
+ *   label (magic 8 | version u8 = 2 | key_id u32 | zeros 3) | hint as above | zeros
  * @module
  */
+
 import {
   ByteReader,
   ByteWriter,
@@ -20,17 +24,37 @@ import {
   putU32,
 } from "../../../../base/bytes.ts";
 import { kindControl, physicalAt, recordHeaderBytes } from "../../../../formats/codec/record.ts";
-import { frameHeaderBytes } from "../../../../formats/files/framing.ts";
-import type { MacKey } from "../../../../platform/crypto/primitives.ts";
+import { alignUp, frameHeaderBytes } from "../../../../formats/files/framing.ts";
+import { pieceEnd, pieceStart, readPieces } from "../../../../formats/files/outer-layer.ts";
+import type { MacKey, XtsKey } from "../../../../platform/crypto/primitives.ts";
 import { copyBytes, copyWords, ranksOf, viewOf } from "./bytes.ts";
 import { hintKind } from "./file-names.ts";
 import { macBytes, signTagged } from "./header.ts";
+import type { FileKeys } from "./segment-keys.ts";
 
 export const hintOffsetAt = recordHeaderBytes;
 export const hintLengthAt = recordHeaderBytes + 4;
 export const hintEntryBytes = recordHeaderBytes + 8;
 
 export const hintHeadBytes = 65;
+export const hintLabelBytes = 16;
+/** A hint file shares its segment's outer key, so its tweaks lie beyond those of any segment. */
+export const hintPosition = 2 ** 44;
+const opaqueVersion = 2;
+
+/** The label keeps the key id readable, for the proof that a key is unused. */
+function labelOf(keyId: number): Buffer {
+  const writer = new ByteWriter(hintLabelBytes).bytes(Buffer.from(hintKind.magic, "latin1"));
+  return writer.u8(opaqueVersion).u32(keyId).bytes(Buffer.alloc(3)).view();
+}
+
+/** Decrypts a hint file, or its beginning, in place. @returns What follows the label. */
+export function decryptHint(data: Buffer, outer: XtsKey | null): Buffer {
+  if (outer === null) return data;
+  const hint = data.subarray(hintLabelBytes, pieceStart(data.length));
+  outer.decrypt(hint, 0, hint.length, hintPosition + hintLabelBytes);
+  return hint;
+}
 
 export interface HintIdentity {
   readonly keyId: number;
@@ -96,17 +120,29 @@ export class HintEntries {
   }
 }
 
-export function encodeHint(identity: HintIdentity, hint: HintEntries, key: MacKey): Buffer {
+export function encodeHint(
+  identity: HintIdentity,
+  hint: HintEntries,
+  { mac, outer }: FileKeys,
+): Buffer {
   const controls = readControls(hint);
   const entriesBytes = hint.records * hintEntryBytes;
-  const writer = new ByteWriter(hintHeadBytes + entriesBytes + controls.length * 8 + macBytes);
+  const from = outer === null ? 0 : hintLabelBytes;
+  const bytes = from + hintHeadBytes + entriesBytes + controls.length * 8 + macBytes;
+  const writer = new ByteWriter(outer === null ? bytes : alignUp(bytes));
+  writer.reserve(from);
   writer.bytes(Buffer.from(hintKind.magic, "latin1")).u8(hintKind.version);
   writer.u32(identity.keyId).u32(identity.number).safe64(identity.length).bytes(identity.lastMac);
   writer.u32(hint.records).u32(controls.length);
   const at = writer.reserve(entriesBytes);
   sortInto(hint, writer.buffer, at);
   for (const { offset, length } of controls) writer.u32(offset).u32(length);
-  return writer.bytes(hintMac(key, writer.view(), controls)).view();
+  writer.bytes(hintMac(mac, writer.view().subarray(from), controls));
+  if (outer === null) return writer.view();
+  const data = writer.bytes(Buffer.alloc(alignUp(bytes) - bytes)).view();
+  outer.encrypt(data, data, hintPosition);
+  labelOf(identity.keyId).copy(data);
+  return data;
 }
 
 function hintMac(key: MacKey, signed: Buffer, controls: readonly HintControl[]): Buffer {
@@ -156,30 +192,41 @@ interface SegmentBytes {
 }
 
 /**
+ * @param file - The contents of the hint file, which are decrypted in place.
  * @param segment - The segment's file, to read the control records.
  * @returns null unless the hint file is complete, authentic and belongs to this segment.
  */
 export function decodeHint(
   identity: HintIdentity,
-  data: Buffer,
-  key: MacKey,
+  file: Buffer,
+  { mac, outer }: FileKeys,
   segment: SegmentBytes,
 ): DecodedHint | null {
+  if (outer !== null && !labelOf(identity.keyId).equals(file.subarray(0, hintLabelBytes)))
+    return null;
+  const data = decryptHint(file, outer);
   if (data.length < hintHeadBytes + macBytes) return null;
-  const signed = data.subarray(0, data.length - macBytes);
-  const reader = new ByteReader(signed);
+  const reader = new ByteReader(data);
   if (reader.bytes(8).toString("latin1") !== hintKind.magic) return null;
   if (reader.u8() !== hintKind.version || reader.u32() !== identity.keyId) return null;
   if (reader.u32() !== identity.number || reader.u64() !== BigInt(identity.length)) return null;
   if (Buffer.compare(reader.bytes(macBytes), identity.lastMac) !== 0) return null;
   const records = reader.u32();
   const count = reader.u32();
-  if (records * hintEntryBytes + count * 8 !== reader.left) return null;
+  const signedBytes = hintHeadBytes + records * hintEntryBytes + count * 8;
+  const end = signedBytes + macBytes;
+  if (file.length !== (outer === null ? end : alignUp(hintLabelBytes + end))) return null;
+  if (data.subarray(end).some((byte) => byte !== 0)) return null;
   const entries = reader.bytes(records * hintEntryBytes);
-  const controls = bodiesOf(reader, identity.length, segment);
+  const controls = bodiesOf(
+    new ByteReader(reader.bytes(count * 8)),
+    identity.length,
+    segment,
+    outer,
+  );
   if (controls === null) return null;
-  const mac = hintMac(key, signed, controls);
-  if (!equalBytes(mac, data.subarray(signed.length))) return null;
+  const expected = hintMac(mac, data.subarray(0, signedBytes), controls);
+  if (!equalBytes(expected, reader.bytes(macBytes))) return null;
   return { records, entries, controls, proofs: noProofs };
 }
 
@@ -188,6 +235,7 @@ function bodiesOf(
   reader: ByteReader,
   segmentBytes: number,
   segment: SegmentBytes,
+  outer: XtsKey | null,
 ): HintControl[] | null {
   const controls: HintControl[] = [];
   let total = 0;
@@ -197,9 +245,10 @@ function bodiesOf(
     total += length;
     const at = offset + frameHeaderBytes;
     if (total > segmentBytes || at + length > segmentBytes) return null;
-    const body = Buffer.allocUnsafe(length);
-    if (segment.read(body, at) !== length) return null;
-    controls.push({ offset, length, body });
+    const from = pieceStart(at);
+    const pieces = Buffer.allocUnsafe(pieceEnd(at + length) - from);
+    if (from + readPieces(segment, outer, pieces, from) < at + length) return null;
+    controls.push({ offset, length, body: pieces.subarray(at - from, at - from + length) });
   }
   return controls;
 }

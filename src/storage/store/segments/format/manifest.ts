@@ -7,6 +7,7 @@
  *   cluster 16 | group u16 | generation u64 | next number u32 | clear below u32
  *   | commit number u64, applied u64, log digest 32, ts u64, MAC 32
  *   | pending count u32 | numbers u32* | retired count u32 | numbers u32*
+ *   | (key_id u32 | wrapped keys)* to the end of the entry, for the keys of opaque segments
  * Then one entry per segment:
  *   number u32 | state u8 (0 open, 1 closed) | key_id u32 | length u64 | last MAC 32
  *   | header MAC 32
@@ -15,10 +16,17 @@
  * numbers may still have a file (input of a compaction). After a crash both are deleted.
  * @module
  */
+
 import { ByteReader, ByteWriter, equalBytes } from "../../../../base/bytes.ts";
 import { StrongroomError } from "../../../../base/errors.ts";
 import type { Disk } from "../../../../base/ports.ts";
 import { logDigestBytes } from "../../../../formats/codec/log-entry.ts";
+import {
+  readKeyId,
+  readWrappedKeys,
+  type WrappedKey,
+  writeWrappedKeys,
+} from "../../../../formats/codec/wrapped-keys.ts";
 import {
   encodeManifest,
   type ManifestKey,
@@ -59,6 +67,11 @@ export interface ManifestState {
   readonly pending: readonly number[];
   readonly retired: readonly number[];
   readonly segments: readonly ManifestSegment[];
+  /**
+   * The wrapped storage keys of the opaque segments, by key id. A lost keyring file is rebuilt from
+   * the control records, which cannot be read without these keys.
+   */
+  readonly wrapped: ReadonlyMap<number, readonly WrappedKey[]>;
 }
 
 const segmentsMax = 1_000_000;
@@ -83,6 +96,7 @@ function encodeHead(place: SealedPlace, state: ManifestState): Buffer {
   writer.u64(commit.commitTs).bytes(state.commitMac);
   writeNumbers(writer, state.pending);
   writeNumbers(writer, state.retired);
+  for (const [keyId, copies] of state.wrapped) writeWrappedKeys(writer.u32(keyId), copies);
   return writer.finish();
 }
 
@@ -180,6 +194,7 @@ export function decodeManifestEntries(entries: readonly Buffer[]): ManifestState
   };
   const commitMac = Buffer.from(reader.bytes(macBytes));
   const lists = { pending: readNumbers(reader), retired: readNumbers(reader) };
-  reader.finish();
-  return { ...head, commit, commitMac, ...lists, segments: rest.map(decodeSegment) };
+  const wrapped = new Map<number, WrappedKey[]>();
+  while (reader.left > 0) wrapped.set(readKeyId(reader), readWrappedKeys(reader));
+  return { ...head, commit, commitMac, ...lists, wrapped, segments: rest.map(decodeSegment) };
 }

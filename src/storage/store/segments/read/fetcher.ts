@@ -18,7 +18,7 @@ import type { Segment } from "../state/store-state.ts";
 const requestRecordsMax = 1 << 13;
 const recordsMax = 1 << 18;
 
-/** The frame of a record. */
+/** The range that a read of one record needs. */
 export interface Place {
   readonly segment: Segment;
   readonly offset: number;

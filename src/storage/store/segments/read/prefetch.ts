@@ -4,12 +4,14 @@
  * prefetch begins. Errors and records outside the page cache are left to the regular read.
  * @module
  */
+
 import { getU32 } from "../../../../base/bytes.ts";
 import { type Disk, type DiskFile, readRow } from "../../../../base/ports.ts";
 import { kindPut, recordHeaderBytes, sealedPutOverhead } from "../../../../formats/codec/record.ts";
 import { frameHeaderBytes, frameIsWhole } from "../../../../formats/files/framing.ts";
+import { pieceEnd, pieceStart } from "../../../../formats/files/outer-layer.ts";
 import { type RecordOpener, RecordsOpener } from "../../../../formats/sealed/record.ts";
-import type { Primitives } from "../../../../platform/crypto/primitives.ts";
+import type { Primitives, XtsKey } from "../../../../platform/crypto/primitives.ts";
 
 /** Maximum number of prefetched records. */
 const aheadMax = 16;
@@ -22,6 +24,8 @@ export interface OpenSegment {
   readonly number: number;
   readonly file: DiskFile;
   readonly opener: RecordOpener | null;
+  /** Null unless the segment is opaque. */
+  readonly outer: XtsKey | null;
   readonly seed: number;
   /** Number of reads running on other threads. The file stays open until they have finished. */
   fetches: number;
@@ -39,6 +43,7 @@ export class RecordPrefetch {
   private readonly segments: OpenSegment[] = [];
   private readonly files: DiskFile[] = [];
   private readonly rows = new Uint32Array(aheadMax * readRow);
+  private readonly offset = new Uint32Array(aheadMax);
   private readonly length = new Uint32Array(aheadMax);
   /** Index of the record in `opener`; -1 if it is not decrypted there. */
   private readonly order = new Int32Array(aheadMax);
@@ -65,14 +70,16 @@ export class RecordPrefetch {
   /** Adds the record of `length` bytes whose frame begins at `offset`. */
   add(segment: OpenSegment, offset: number, length: number): void {
     const n = this.count;
-    const bytes = frameHeaderBytes + length;
+    const from = pieceStart(offset);
+    const bytes = pieceEnd(offset + frameHeaderBytes + length) - from;
     if (n === aheadMax || bytes > recordBytesMax || this.used + bytes > memoryBytes) return;
     const row = n * readRow;
     this.segments[n] = segment;
     this.files[n] = segment.file;
     this.rows[row + 1] = this.used;
     this.rows[row + 2] = bytes;
-    this.rows[row + 3] = offset;
+    this.rows[row + 3] = from;
+    this.offset[n] = offset;
     this.length[n] = length;
     this.used += bytes;
     this.count = n + 1;
@@ -101,18 +108,21 @@ export class RecordPrefetch {
   private check(n: number): boolean {
     const { memory, rows } = this;
     const row = n * readRow;
-    const frame = rows[row + 1];
+    const offset = this.offset[n];
+    const frame = rows[row + 1] + offset - rows[row + 3];
     const length = this.length[n];
     const at = frame + frameHeaderBytes;
     this.at[n] = at;
-    if (rows[row + 4] !== rows[row + 2] || getU32(memory, frame) !== length) return false;
+    if (rows[row + 4] !== rows[row + 2]) return false;
+    const { opener, outer, seed } = this.segments[n];
+    outer?.decrypt(memory, rows[row + 1], rows[row + 2], rows[row + 3]);
+    if (getU32(memory, frame) !== length) return false;
     if (memory[at] !== kindPut || length < recordHeaderBytes) return false;
-    const { opener, seed } = this.segments[n];
     if (opener === null) {
       this.bodyStart[n] = at + recordHeaderBytes;
       this.bodyEnd[n] = at + length;
       this.compressed[n] = 0;
-      return frameIsWhole(memory, frame, length, seed, rows[row + 3]);
+      return frameIsWhole(memory, frame, length, seed, offset);
     }
     if (length < sealedPutOverhead) return false;
     try {
@@ -123,7 +133,7 @@ export class RecordPrefetch {
     this.bodyStart[n] = opener.bodyStart;
     this.bodyEnd[n] = opener.bodyEnd;
     this.compressed[n] = opener.compressed ? 1 : 0;
-    this.order[n] = this.opener.add(opener, memory, at, length, rows[row + 3]);
+    this.order[n] = this.opener.add(opener, memory, at, length, offset);
     return true;
   }
 
@@ -132,7 +142,7 @@ export class RecordPrefetch {
     if (!this.ready) return -1;
     const { count } = this;
     for (let step = 0, n = this.met; step < count; step++, n = n + 1 === count ? 0 : n + 1) {
-      if (this.rows[n * readRow + 3] !== offset || this.whole[n] === 0) continue;
+      if (this.offset[n] !== offset || this.whole[n] === 0) continue;
       if (this.length[n] !== length || this.segments[n]?.number !== segment) continue;
       this.met = n;
       return n;

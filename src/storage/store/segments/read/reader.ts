@@ -7,6 +7,7 @@
  * segment its checksum must match.
  * @module
  */
+
 import { detachBuffer, getSafe64, getU32, sameBytes } from "../../../../base/bytes.ts";
 import { shareDescriptors } from "../../../../base/descriptors.ts";
 import { isStrongroomError, StrongroomError } from "../../../../base/errors.ts";
@@ -23,11 +24,12 @@ import {
   sequenceAt,
 } from "../../../../formats/codec/record.ts";
 import { fileSeed, frameHeaderBytes, frameIsWhole } from "../../../../formats/files/framing.ts";
+import { pieceEnd, pieceStart } from "../../../../formats/files/outer-layer.ts";
 import { decompressText } from "../../../../formats/sealed/compress.ts";
 import { RecordOpener } from "../../../../formats/sealed/record.ts";
 import type { Primitives } from "../../../../platform/crypto/primitives.ts";
 import type { OpenedRecord, StorageKeys } from "../../store.ts";
-import { segmentSubkey } from "../format/segment-keys.ts";
+import { outerCipherOf, segmentSubkey } from "../format/segment-keys.ts";
 import type { Segment } from "../state/store-state.ts";
 import { quarantineCodes } from "../worker/read-errors.ts";
 import { type Place, RecordFetcher } from "./fetcher.ts";
@@ -117,25 +119,28 @@ export class SegmentReader {
       opener = new RecordOpener(primitives, subkey, prefix, header.keyId);
       subkey.fill(0);
     }
+    const outer = outerCipherOf(this.deps, header);
     try {
       const file = disk.open(path, { mode: "read" });
       const { number } = header;
-      const entry = { number, file, opener, seed: fileSeed(number), fetches: 0 };
+      const entry = { number, file, opener, outer, seed: fileSeed(number), fetches: 0 };
       this.open.set(number, entry);
       return entry;
     } catch (error) {
       opener?.dispose();
+      outer?.dispose();
       throw error;
     }
   }
 
-  /** Closes the segment's file and disposes its key. */
+  /** Closes the segment's file and disposes its keys. */
   forget(number: number): void {
     const entry = this.open.get(number);
     if (entry === undefined) return;
     this.open.delete(number);
     this.ahead.begin();
     entry.opener?.dispose();
+    entry.outer?.dispose();
     if (entry.fetches === 0) entry.file.close();
   }
 
@@ -169,15 +174,16 @@ export class SegmentReader {
    * is checked.
    */
   want(segment: Segment, offset: number, length: number): void {
-    const bytes = frameHeaderBytes + length;
+    const from = pieceStart(offset);
+    const bytes = pieceEnd(offset + frameHeaderBytes + length) - from;
     const end = this.probe.subarray(0, Math.min(bytes, this.probe.length));
     try {
-      if (this.use(segment).file.readCached(end, offset + bytes - end.length)) return;
+      if (this.use(segment).file.readCached(end, from + bytes - end.length)) return;
     } catch {
       return;
     }
     this.warmer.onDiskRead(segment.header.number);
-    this.fetcher.add({ segment, offset, bytes });
+    this.fetcher.add({ segment, offset: from, bytes });
   }
 
   close(): void {
@@ -256,23 +262,27 @@ export class SegmentReader {
     if (known >= 0) return this.prefetched(segment, offset, known, physical, keyAt);
     this.warmer.onRead(segment.header.number, offset);
     const entry = this.use(segment);
-    const bytes = frameHeaderBytes + length;
+    const from = pieceStart(offset);
+    const bytes = pieceEnd(offset + frameHeaderBytes + length) - from;
     const scratch = this.memory(bytes);
-    const frame = scratch.subarray(0, bytes);
-    if (!entry.file.readCached(frame, offset)) {
+    const pieces = scratch.subarray(0, bytes);
+    if (!entry.file.readCached(pieces, from)) {
       this.warmer.onDiskRead(segment.header.number);
       if (this.fetcher.isCollecting) {
-        this.fetcher.add({ segment, offset, bytes });
+        this.fetcher.add({ segment, offset: from, bytes });
         throw cold;
       }
-      if (entry.file.read(frame, offset) !== bytes) throw corrupted(segment, offset);
+      if (entry.file.read(pieces, from) !== bytes) throw corrupted(segment, offset);
     }
-    if (scratch.readUInt32BE(0) !== length) throw corrupted(segment, offset);
-    const at = frameHeaderBytes;
+    entry.outer?.decrypt(scratch, 0, bytes, from);
+    const frame = offset - from;
+    if (scratch.readUInt32BE(frame) !== length) throw corrupted(segment, offset);
+    const at = frame + frameHeaderBytes;
     if (scratch[at] !== kindPut || length < recordHeaderBytes) throw corrupted(segment, offset);
     if (!isOf(scratch, at, physical, keyAt)) throw corrupted(segment, offset);
     if (entry.opener === null) {
-      if (!frameIsWhole(scratch, 0, length, entry.seed, offset)) throw corrupted(segment, offset);
+      if (!frameIsWhole(scratch, frame, length, entry.seed, offset))
+        throw corrupted(segment, offset);
       return this.filled(scratch, at, at + recordHeaderBytes, at + length, false);
     }
     entry.opener.open(scratch, at, length, offset);

@@ -8,12 +8,14 @@
  * lengths in the authenticated manifest bound it.
  * @module
  */
-import type { Disk } from "../../../../base/ports.ts";
+import { isStrongroomError } from "../../../../base/errors.ts";
 import { physicalAt } from "../../../../formats/codec/record.ts";
 import { isSystemError } from "../../../../platform/disk/path-errors.ts";
-import { hintPath } from "../format/file-names.ts";
-import { hintEntryBytes, hintHeadBytes } from "../format/hint.ts";
+import { hintPath, segmentPath } from "../format/file-names.ts";
+import { decryptHint, hintEntryBytes, hintHeadBytes, hintLabelBytes } from "../format/hint.ts";
 import type { ManifestSegment } from "../format/manifest.ts";
+import { FileKeys } from "../format/segment-keys.ts";
+import { readSegmentHeader, type StoreFiles } from "./segment-files.ts";
 
 /** Gives a standard error of about half a percent. */
 const sampledRecords = 32_768;
@@ -22,22 +24,21 @@ const fileUnits = 128;
 
 /** Yields after each file. @returns 0 for a small store, whose index may as well grow. */
 export function* estimateKeys(
-  { disk, directory }: { readonly disk: Disk; readonly directory: string },
+  files: StoreFiles,
   segments: readonly Pick<ManifestSegment, "number" | "length">[],
 ): Generator<number, number> {
   const hints = segments.map(({ number, length }) => {
-    const path = hintPath(directory, number);
-    const status = disk.status(path);
+    const status = files.disk.status(hintPath(files.directory, number));
     const bytes = status?.kind === "file" ? Math.min(status.bytes, length) : 0;
-    return { path, records: bytes / hintEntryBytes };
+    return { number, records: bytes / hintEntryBytes };
   });
   const share = sampledRecords / hints.reduce((sum, { records }) => sum + records, 0);
   if (share >= 1) return 0;
   const sample = new Set<number>();
-  for (const { path, records } of hints.filter((hint) => hint.records > 0)) {
+  for (const { number, records } of hints.filter((hint) => hint.records > 0)) {
     const expected = records * share;
     const count = Math.ceil(expected + 4 * Math.sqrt(expected));
-    const entries = firstEntries(disk, path, count);
+    const entries = firstEntries(files, number, count);
     for (let at = 0; at + hintEntryBytes <= entries.length; at += hintEntryBytes)
       if (entries.readUInt32BE(at + physicalAt) < share * 2 ** 32)
         sample.add(entries.readUIntBE(at + physicalAt + 4, 6));
@@ -46,18 +47,22 @@ export function* estimateKeys(
   return sample.size / share;
 }
 
-/** Empty if the file cannot be read. Recovery then rebuilds the hint from its segment. */
-function firstEntries(disk: Disk, path: string, count: number): Buffer {
-  const entries = Buffer.alloc(count * hintEntryBytes);
+/** Empty if a file cannot be read. Recovery then rebuilds the hint, or reports the error. */
+function firstEntries(files: StoreFiles, number: number, count: number): Buffer {
+  const { disk, directory } = files;
+  const data = Buffer.alloc(hintLabelBytes + hintHeadBytes + count * hintEntryBytes);
   try {
-    const file = disk.open(path, { mode: "read" });
+    const { header } = readSegmentHeader(files, number, segmentPath(directory, number));
+    const file = disk.open(hintPath(directory, number), { mode: "read" });
     try {
-      return entries.subarray(0, file.read(entries, hintHeadBytes));
+      const start = data.subarray(0, file.read(data, 0));
+      const hint = FileKeys.of(files, header).once(({ outer }) => decryptHint(start, outer));
+      return hint.subarray(hintHeadBytes);
     } finally {
       file.close();
     }
   } catch (error) {
-    if (!isSystemError(error)) throw error;
-    return entries.subarray(0, 0);
+    if (!isSystemError(error) && !isStrongroomError(error)) throw error;
+    return data.subarray(0, 0);
   }
 }

@@ -18,7 +18,7 @@ import { rewriteTail, TailChanged } from "../../../../formats/files/rewrite-tail
 import { isSystemError } from "../../../../platform/disk/path-errors.ts";
 import { hintPath } from "../format/file-names.ts";
 import { encodeHint, type HintEntries } from "../format/hint.ts";
-import { withSegmentMac } from "../format/segment-keys.ts";
+import { FileKeys } from "../format/segment-keys.ts";
 import type { ManifestWriter, StoreKeysAndPaths } from "../state/manifest-writer.ts";
 import type { Segment } from "../state/store-state.ts";
 import { quarantineCodes } from "../worker/read-errors.ts";
@@ -67,14 +67,13 @@ function* repairDirectory(
       storeState.segments.delete(segment.header.number);
       manifestWriter.retired.add(segment.header.number);
     } else {
-      cut(disk, tail);
+      FileKeys.of(input, segment.header).once((keys) => cut(disk, tail, keys));
       writeHint(disk, input, segment, tail.entries);
       segment.closed = true;
     }
   }
   const { keyId } = input.keys.signing();
-  if (changed || recovered.manifestKeyId !== keyId)
-    disk.replaceFile(manifestWriter.path, manifestWriter.encode(durable, durableMac));
+  if (changed || recovered.manifestKeyId !== keyId) manifestWriter.writeNow(durable, durableMac);
   manifestWriter.signedBy = keyId;
   if (emptied !== null) {
     removeSegment(disk, input.directory, emptied);
@@ -87,11 +86,11 @@ function* repairDirectory(
  * Truncates the segment and makes its last run durable. Both must be durable before the manifest
  * records the length, because the log then drops the entries that the segment covers.
  */
-function cut(disk: Disk, { segment, lastRun }: Tail): void {
+function cut(disk: Disk, { segment, lastRun }: Tail, { outer }: FileKeys): void {
   const file = disk.open(segment.path, { mode: "write" });
   try {
     if (file.size() !== segment.length) file.truncate(segment.length);
-    rewriteTail(file, fileSeed(segment.header.number), lastRun, segment.length);
+    rewriteTail(file, fileSeed(segment.header.number), lastRun, segment.length, outer);
   } finally {
     file.close();
   }
@@ -126,8 +125,8 @@ function writeHint(
 ): void {
   const { keyId, number } = segment.header;
   const identity = { keyId, number, length: segment.length, lastMac: segment.lastMac };
-  const data = withSegmentMac(input.primitives, input.keys, segment.header, (mac) =>
-    encodeHint(identity, entries, mac),
+  const data = FileKeys.of(input, segment.header).once((keys) =>
+    encodeHint(identity, entries, keys),
   );
   disk.replaceFile(hintPath(input.directory, number), data);
   detachBuffer(data);

@@ -70,6 +70,7 @@ const emptyState: ManifestState = {
   pending: [],
   retired: [],
   segments: [],
+  wrapped: new Map(),
 };
 
 /** Does not modify the disk. @throws STORE_*, FILE_*, FORMAT_*, CRYPTO_KEY_UNKNOWN. */

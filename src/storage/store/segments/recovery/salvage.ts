@@ -1,11 +1,12 @@
 /**
- * Reads a store's control records without a key. A node that lost its keyring file needs them,
- * because they contain the wrapped keys in plaintext records. The result is not trustworthy:
- * checksums only detect accidental corruption. The caller must open the store with the unwrapped
- * keys, which verifies every MAC, and compare. Changes nothing on disk. Format:
- * docs/formats/keyring-file.md.
+ * Reads a store's control records without the keyring file. A node that has lost that file needs
+ * them, because they contain the wrapped keys. The keys of opaque segments come from the manifest.
+ * The result is not trustworthy: checksums only detect accidental corruption. The caller must open
+ * the store with the unwrapped keys, which verifies every MAC, and compare. Changes nothing on
+ * disk. Format: docs/formats/keyring-file.md.
  * @module
  */
+
 import { ByteReader } from "../../../../base/bytes.ts";
 import { StrongroomError } from "../../../../base/errors.ts";
 import type { Disk } from "../../../../base/ports.ts";
@@ -16,15 +17,14 @@ import {
   kindControl,
   readControl,
 } from "../../../../formats/codec/record.ts";
-import { fileSeed } from "../../../../formats/files/framing.ts";
 import {
   manifestBytesMax,
   readUnverified,
   type UnverifiedManifest,
 } from "../../../../formats/files/manifest.ts";
-import { FrameScanner } from "../../../../formats/files/scanner.ts";
 import { manifestKind, manifestPath, segmentPath } from "../format/file-names.ts";
 import { decodeManifestEntries, type ManifestState } from "../format/manifest.ts";
+import { type FrameSource, unverifiedFrames } from "./segment-files.ts";
 
 interface Salvaged {
   /** The cluster id in the manifest, 16 bytes. */
@@ -66,18 +66,27 @@ export function keysOfStore(disk: Disk, directory: string): number[] {
 }
 
 /**
- * @returns null if nothing was ever written to the store.
- * @throws STORE_FILE_MISSING, FILE_*, FORMAT_*.
+ * Returns the wrapped keys that `salvageControls` needs.
+ * @throws FILE_MANIFEST_DAMAGED, FORMAT_*.
  */
-export function salvageControls(disk: Disk, directory: string): Salvaged | null {
+export function wrappedKeysOfStore(disk: Disk, directory: string): ManifestState["wrapped"] {
   const manifest = manifestOf(disk, directory);
+  return manifest === null ? new Map() : decodeManifestEntries(manifest.entries).wrapped;
+}
+
+/**
+ * @returns null if nothing was ever written to the store.
+ * @throws STORE_FILE_MISSING, STORE_FOREIGN, CRYPTO_KEY_UNKNOWN, FILE_*, FORMAT_*.
+ */
+export function salvageControls(store: Omit<FrameSource, "place">, group: number): Salvaged | null {
+  const manifest = manifestOf(store.disk, store.directory);
   const first = manifest?.entries[0];
   if (manifest === null || first === undefined) return null;
   const cluster = Buffer.from(new ByteReader(first).bytes(16));
   const state = decodeManifestEntries(manifest.entries);
   const newest = new Map<string, ControlRecord>();
   for (const segment of state.segments)
-    for (const record of controlsOf(disk, directory, segment)) {
+    for (const record of controlsOf({ ...store, place: { cluster, group } }, segment)) {
       const name = `${record.table}:${record.key.toString("latin1")}`;
       const known = newest.get(name);
       if (known === undefined || known.sequence < record.sequence) newest.set(name, record);
@@ -87,31 +96,23 @@ export function salvageControls(disk: Disk, directory: string): Salvaged | null 
 
 /** Reads the control records of committed runs. Like recovery, it ignores uncommitted runs. */
 function controlsOf(
-  disk: Disk,
-  directory: string,
+  source: FrameSource,
   { number, keyId, closed, length }: ManifestState["segments"][number],
 ): ControlRecord[] {
-  const path = segmentPath(directory, number);
-  if (disk.status(path) === null) throw new StrongroomError("STORE_FILE_MISSING", path);
+  const path = segmentPath(source.directory, number);
+  if (source.disk.status(path) === null) throw new StrongroomError("STORE_FILE_MISSING", path);
   const committed: ControlRecord[] = [];
   let run: ControlRecord[] = [];
-  const file = disk.open(path, { mode: "read" });
-  try {
-    const end = closed ? length : file.size();
-    const scanner = new FrameScanner(file, { seed: fileSeed(number), end });
-    while (scanner.next()) {
-      const { buffer, bodyAt, bodyLength } = scanner;
-      const kind = checkRecord(buffer, bodyAt, bodyLength, keyId !== 0);
-      if (kind === kindControl) {
-        const body = Buffer.from(buffer.subarray(bodyAt, bodyAt + bodyLength));
-        run.push(readControl(body, 0, bodyLength));
-      } else if (kind === kindCommit) {
-        for (const record of run) committed.push(record);
-        run = [];
-      }
+  for (const frame of unverifiedFrames(source, number, closed ? length : undefined)) {
+    const { buffer, bodyAt, bodyLength } = frame;
+    const kind = checkRecord(buffer, bodyAt, bodyLength, keyId !== 0);
+    if (kind === kindControl) {
+      const body = Buffer.from(buffer.subarray(bodyAt, bodyAt + bodyLength));
+      run.push(readControl(body, 0, bodyLength));
+    } else if (kind === kindCommit) {
+      for (const record of run) committed.push(record);
+      run = [];
     }
-  } finally {
-    file.close();
   }
   return committed;
 }

@@ -4,14 +4,16 @@
  * @module
  */
 
+import { detachBuffer } from "../../../../base/bytes.ts";
 import type { Disk } from "../../../../base/ports.ts";
+import { fileSeed } from "../../../../formats/files/framing.ts";
 import { readHeaderBlock } from "../../../../formats/files/header.ts";
-import type { ScannedDisk } from "../../../../formats/files/scanner.ts";
+import { FrameScanner, type ScannedDisk } from "../../../../formats/files/scanner.ts";
 import type { SealedPlace } from "../../../../formats/sealed/place.ts";
-import type { Primitives } from "../../../../platform/crypto/primitives.ts";
+import type { Primitives, XtsKey } from "../../../../platform/crypto/primitives.ts";
 import { isSystemError } from "../../../../platform/disk/path-errors.ts";
 import type { Commit, StorageKeys } from "../../store.ts";
-import { hintPath } from "../format/file-names.ts";
+import { hintPath, segmentPath } from "../format/file-names.ts";
 import {
   checkHeaderMac,
   decodeSegmentHeader,
@@ -19,7 +21,7 @@ import {
   type SegmentHeader,
 } from "../format/header.ts";
 import { type DecodedHint, decodeHint } from "../format/hint.ts";
-import { segmentMacKey, withSegmentMac } from "../format/segment-keys.ts";
+import { FileKeys, type KeySource, outerCipherOf, withSegmentMac } from "../format/segment-keys.ts";
 import {
   type ScanResult,
   type ScanTarget,
@@ -48,6 +50,37 @@ export function readSegmentHeader(source: SegmentSource, number: number, path: s
   return read;
 }
 
+/** What it takes to read the frames of a segment without authenticating them. */
+export type FrameSource = KeySource & Pick<StoreFiles, "disk" | "directory" | "place">;
+
+/**
+ * Yields the scanner at each frame of a segment. Only checksums are verified, so a key is needed
+ * only if the segment is opaque.
+ * @throws CRYPTO_KEY_UNKNOWN, FILE_FRAME_DAMAGED, and the errors of `decodeSegmentHeader`.
+ */
+export function* unverifiedFrames(
+  source: FrameSource,
+  number: number,
+  length = Number.POSITIVE_INFINITY,
+): Generator<FrameScanner> {
+  const { disk, directory, place } = source;
+  const path = segmentPath(directory, number);
+  const { header } = decodeSegmentHeader(place, number, readHeaderBlock(disk, path), path);
+  const file = disk.open(path, { mode: "read" });
+  let outer: XtsKey | null = null;
+  try {
+    outer = outerCipherOf(source, header);
+    // The search for later frames would take hours if a forged manifest claimed a huge length.
+    const end = Math.min(length, file.size());
+    const scanner = new FrameScanner(file, { seed: fileSeed(number), end, outer });
+    while (scanner.next()) yield scanner;
+    detachBuffer(scanner.buffer);
+  } finally {
+    outer?.dispose();
+    file.close();
+  }
+}
+
 /** A closed segment as listed in the manifest. */
 export interface ClosedSegment {
   readonly header: SegmentHeader;
@@ -68,7 +101,7 @@ function readIfWhole(disk: Disk, path: string): Buffer | null {
 
 /** @returns null unless this segment has a complete and authentic hint file. */
 export function readHint(source: StoreFiles, segment: ClosedSegment): DecodedHint | null {
-  const { disk, directory, primitives, keys } = source;
+  const { disk, directory } = source;
   const { header, length, lastMac } = segment;
   const { keyId, number } = header;
   const path = hintPath(directory, number);
@@ -77,8 +110,8 @@ export function readHint(source: StoreFiles, segment: ClosedSegment): DecodedHin
   if (data === null) return null;
   const file = disk.open(segment.path, { mode: "read" });
   try {
-    return withSegmentMac(primitives, keys, header, (mac) =>
-      decodeHint({ keyId, number, length, lastMac }, data, mac, file),
+    return FileKeys.of(source, header).once((keys) =>
+      decodeHint({ keyId, number, length, lastMac }, data, keys, file),
     );
   } finally {
     file.close();
@@ -87,17 +120,15 @@ export function readHint(source: StoreFiles, segment: ClosedSegment): DecodedHin
 
 /** Reads a whole segment, and yields the bytes of each step. @throws as `scanInSteps`. */
 export function* readSegment(
-  { disk, primitives, keys }: StoreFiles,
+  source: StoreFiles,
   { header, path }: Pick<ClosedSegment, "header" | "path">,
   closed: ScanTarget["closed"],
   commit: (commit: Commit, mac: Buffer) => void = () => {},
 ): Generator<number, ScanResult> {
-  const key = segmentMacKey(primitives, keys, header);
-  const mac = primitives.mac(key);
-  key.fill(0);
+  const keys = FileKeys.of(source, header);
   try {
-    return yield* scanInSteps(disk, scanTarget(header, path, closed), mac, { commit });
+    return yield* scanInSteps(source.disk, scanTarget(header, path, closed), keys, { commit });
   } finally {
-    mac.dispose();
+    keys.dispose();
   }
 }

@@ -1,10 +1,12 @@
 // Goal: a copy of a segment is either identical to what was written, or it fails before its end.
 // @module-tag virtual-time
+
 import { expect, onTestFinished, test, vi } from "vitest";
 import { replicaOf } from "../../../../backup/write/testing/rig.ts";
 import { blockBytes } from "../../../../formats/files/framing.ts";
 import { openTestNode } from "../../../../node/testing/harness.ts";
 import { MemoryDisk } from "../../../../platform/testing/memory-disk.ts";
+import { innerFiles } from "../../testing/outer-layer.ts";
 import { segmentPath } from "../format/file-names.ts";
 import { runSteps } from "../worker/segment-scan.ts";
 import { requireChecksums } from "./verified-copy.ts";
@@ -18,7 +20,8 @@ async function segmentWith(sizes: readonly number[], encryption: "on" | "off" = 
   onTestFinished(() => opened.node.close());
   for (const [n, bytes] of sizes.entries()) await opened.run("set", `k${n}`, "v".repeat(bytes));
   await opened.node.checkpoint();
-  const { store } = replicaOf(opened);
+  const { store, place, storageKeys: keys, node } = replicaOf(opened);
+  const source = { disk, directory, place, keys, primitives: node.primitives };
   await store.rotate();
   const [listed] = store.readManifest().state.segments.toSorted((a, b) => b.length - a.length);
   const path = segmentPath(directory, listed.number);
@@ -33,7 +36,7 @@ async function segmentWith(sizes: readonly number[], encryption: "on" | "off" = 
     }
     return all;
   };
-  return { disk, store, listed, path, copy, written: disk.readFile(path) };
+  return { disk, source, store, listed, path, copy, written: disk.readFile(path) };
 }
 
 test("verified copy: it has the segment's bytes, and reads each of them once", async () => {
@@ -56,16 +59,20 @@ test("verified copy: it has the segment's bytes, and reads each of them once", a
 test.for(["on", "off"] as const)(
   "verified copy: with encryption %s, every flipped bit outside the last padding fails it",
   async (encryption) => {
-    const { disk, store, listed, path, copy, written } = await segmentWith([20, 20], encryption);
-    const end = written.findLastIndex((byte) => byte !== 0);
-    for (let at = 0; at <= end; at += written[at] === 0 && at > 200 ? 97 : 7) {
+    const { disk, source, store, listed, path, copy, written } = await segmentWith(
+      [20, 20],
+      encryption,
+    );
+    const inner = innerFiles(disk.contents()).get(path) as Buffer;
+    const end = inner.findLastIndex((byte) => byte !== 0);
+    for (let at = 0; at <= end; at += inner[at] === 0 && at > 200 ? 97 : 7) {
       disk.rot(path, at, 1 << (at % 8));
       expect(() => copy(blockBytes), `${at}`).toThrow(/_DAMAGED/);
-      expect(() => runSteps(requireChecksums(disk, directory, listed.number))).toThrow(/_DAMAGED/);
+      expect(() => runSteps(requireChecksums(source, listed.number))).toThrow(/_DAMAGED/);
       disk.rot(path, at, 1 << (at % 8));
     }
     expect([...store.suspects]).toEqual([listed.number]);
     expect(copy(blockBytes).equals(written)).toBe(true);
-    runSteps(requireChecksums(disk, directory, listed.number));
+    runSteps(requireChecksums(source, listed.number));
   },
 );

@@ -7,15 +7,13 @@
 import { assert } from "../../../../base/assert.ts";
 import { detachBuffer } from "../../../../base/bytes.ts";
 import { StrongroomError } from "../../../../base/errors.ts";
-import type { Disk, DiskFile } from "../../../../base/ports.ts";
+import type { DiskFile } from "../../../../base/ports.ts";
 import { kindCommit } from "../../../../formats/codec/record.ts";
-import { fileSeed } from "../../../../formats/files/framing.ts";
-import { decodeFileHeader, readHeaderBlock } from "../../../../formats/files/header.ts";
-import { FrameScanner } from "../../../../formats/files/scanner.ts";
-import { manifestPath, segmentKind, segmentPath } from "../format/file-names.ts";
+import { blockBytes } from "../../../../formats/files/framing.ts";
+import { manifestPath, segmentPath } from "../format/file-names.ts";
 import { type ManifestState, readState } from "../format/manifest.ts";
 import { reading } from "../worker/read-errors.ts";
-import type { StoreFiles } from "./segment-files.ts";
+import { type FrameSource, type StoreFiles, unverifiedFrames } from "./segment-files.ts";
 import { type ListedSegment, requireIntact } from "./verify.ts";
 
 const pieceBytes = 256 * 1024;
@@ -112,26 +110,19 @@ export class VerifiedSegment {
 }
 
 /**
- * Verifies the checksums of a closed segment, which needs no key. Yields between steps.
- * @throws FILE_HEADER_DAMAGED, FILE_FRAME_DAMAGED, STORE_DAMAGED, FORMAT_VERSION.
+ * Verifies the checksums of a closed segment. Yields between steps.
+ * @throws STORE_DAMAGED, and the errors of `unverifiedFrames`.
  */
-export function* requireChecksums(disk: Disk, directory: string, number: number): Generator<void> {
-  const path = segmentPath(directory, number);
-  decodeFileHeader(segmentKind, readHeaderBlock(disk, path), path);
-  const file = disk.open(path, { mode: "read" });
-  const scanner = new FrameScanner(file, { seed: fileSeed(number) });
-  try {
-    let committedTo = scanner.end;
-    for (let pauseAt = pieceBytes; scanner.next(); ) {
-      if (scanner.buffer[scanner.bodyAt] === kindCommit) committedTo = scanner.end;
-      if (scanner.position < pauseAt) continue;
-      pauseAt = scanner.position + pieceBytes;
-      yield;
-    }
-    if (committedTo !== file.size())
-      throw new StrongroomError("STORE_DAMAGED", `${path}: intact up to offset ${committedTo}`);
-  } finally {
-    detachBuffer(scanner.buffer);
-    file.close();
+export function* requireChecksums(source: FrameSource, number: number): Generator<void> {
+  const path = segmentPath(source.directory, number);
+  let committedTo = blockBytes;
+  let pauseAt = pieceBytes;
+  for (const { buffer, bodyAt, position, end } of unverifiedFrames(source, number)) {
+    if (buffer[bodyAt] === kindCommit) committedTo = end;
+    if (position < pauseAt) continue;
+    pauseAt = position + pieceBytes;
+    yield;
   }
+  if (committedTo !== source.disk.status(path)?.bytes)
+    throw new StrongroomError("STORE_DAMAGED", `${path}: intact up to offset ${committedTo}`);
 }

@@ -9,7 +9,7 @@ import { storagePrefix } from "../../../../formats/sealed/place.ts";
 import { RecordOpener } from "../../../../formats/sealed/record.ts";
 import type { SegmentHeader } from "../format/header.ts";
 import type { ManifestSegment } from "../format/manifest.ts";
-import { segmentMacKey, segmentSubkey } from "../format/segment-keys.ts";
+import { FileKeys, segmentSubkey } from "../format/segment-keys.ts";
 import {
   type ScanResult,
   type ScanTarget,
@@ -48,9 +48,7 @@ export function* verifySegment(
   closed: ScanTarget["closed"],
   visitor: VerifyVisitor,
 ): Generator<number, ScanResult> {
-  const raw = segmentMacKey(deps.primitives, deps.keys, header);
-  const mac = deps.primitives.mac(raw);
-  raw.fill(0);
+  const keys = FileKeys.of(deps, header);
   const opener = openerOf(deps, header);
   const put = (buffer: Buffer, at: number, bytes: number, offset: number): void => {
     try {
@@ -65,10 +63,10 @@ export function* verifySegment(
   try {
     const { omitsEntries } = visitor;
     const target = scanTarget(header, path, closed);
-    return yield* scanInSteps(deps.disk, target, mac, { put, omitsEntries });
+    return yield* scanInSteps(deps.disk, target, keys, { put, omitsEntries });
   } finally {
     opener?.dispose();
-    mac.dispose();
+    keys.dispose();
   }
 }
 

@@ -3,7 +3,9 @@
  * must be durable before anything relies on it. Changes run one at a time.
  * @module
  */
+import { assert } from "../../../../base/assert.ts";
 import type { Disk } from "../../../../base/ports.ts";
+import { sameWrappedKeys, type WrappedKey } from "../../../../formats/codec/wrapped-keys.ts";
 import type { SealedPlace } from "../../../../formats/sealed/place.ts";
 import type { Primitives } from "../../../../platform/crypto/primitives.ts";
 import type { Commit, StorageKeys } from "../../store.ts";
@@ -33,6 +35,8 @@ export class ManifestWriter {
   readonly retired = new Set<number>();
   /** Key that signed the manifest on disk; -1 until this process has written or checked it. */
   signedBy = -1;
+  /** The wrapped keys in the manifest on disk. */
+  private wrapped: ManifestState["wrapped"];
   private generation: number;
   private readonly input: StoreKeysAndPaths & { readonly disk: Disk };
   private readonly storeState: StoreState;
@@ -45,6 +49,7 @@ export class ManifestWriter {
     this.input = input;
     this.storeState = storeState;
     this.generation = state.generation;
+    this.wrapped = state.wrapped;
     this.nextNumber = state.nextNumber;
     this.plaintextBelow = state.clearBelow;
   }
@@ -59,8 +64,30 @@ export class ManifestWriter {
     if (segment.header.keyId === 0 && this.plaintextBelow !== 0) throw new StaleClearSegment();
   }
 
+  /** Until the log has been replayed, the store may use a key that the keyring lacks. */
+  private copiesOf(keyId: number): readonly WrappedKey[] {
+    const current = this.input.keys.wrapped(keyId);
+    const copies = current.length > 0 ? current : this.wrapped.get(keyId);
+    assert(copies !== undefined, "the key of an opaque segment has no wrapped copy");
+    return copies;
+  }
+
+  private currentWrapped(): ManifestState["wrapped"] {
+    const ids = new Set<number>();
+    for (const { header, leaving } of this.storeState.segments.values())
+      if (header.opaque && !leaving) ids.add(header.keyId);
+    return new Map([...ids].sort((one, other) => one - other).map((id) => [id, this.copiesOf(id)]));
+  }
+
+  /** True if a key has been rewrapped since the manifest was written. */
+  get hasOutdatedKeys(): boolean {
+    return this.wrapped
+      .entries()
+      .some(([id, copies]) => !sameWrappedKeys(copies, this.copiesOf(id)));
+  }
+
   /** Encodes the manifest from the current state. @param commit - Must be durable. */
-  encode(commit: Commit, commitMac: Buffer): Buffer {
+  private encode(commit: Commit, commitMac: Buffer, wrapped: ManifestState["wrapped"]): Buffer {
     const { primitives, keys, place } = this.input;
     const { keyId, sealed } = keys.signing();
     if (sealed && this.plaintextBelow === 0) this.plaintextBelow = this.nextNumber;
@@ -76,6 +103,7 @@ export class ManifestWriter {
       pending: [...this.pending],
       retired: [...this.retired],
       segments,
+      wrapped,
     });
   }
 
@@ -99,12 +127,21 @@ export class ManifestWriter {
   async write(executor: JobExecutor, commit: Commit, commitMac: Buffer): Promise<void> {
     const { keyId } = this.input.keys.signing();
     const retired = [...this.retired];
-    const data = this.encode(commit, commitMac);
+    const wrapped = this.currentWrapped();
+    const data = this.encode(commit, commitMac, wrapped);
     const outcome = await executor.run({ type: "replace", path: this.path, data });
     if (!outcome.ok) throw errorOf(outcome);
     this.signedBy = keyId;
+    this.wrapped = wrapped;
     for (const number of retired) this.doomed.add(number);
     void this.removeRetired(executor);
+  }
+
+  /** Writes the manifest durably on this thread, during recovery. @throws Node's errors. */
+  writeNow(commit: Commit, commitMac: Buffer): void {
+    const wrapped = this.currentWrapped();
+    this.input.disk.replaceFile(this.path, this.encode(commit, commitMac, wrapped));
+    this.wrapped = wrapped;
   }
 
   /**

@@ -15,7 +15,7 @@ import {
   type SegmentPlan,
   saltBytes,
 } from "../format/header.ts";
-import { segmentMacKey, segmentSubkey } from "../format/segment-keys.ts";
+import { segmentMacKey, segmentOuterKey, segmentSubkey } from "../format/segment-keys.ts";
 import type { StoreKeysAndPaths } from "./manifest-writer.ts";
 import type { Segment } from "./store-state.ts";
 
@@ -36,6 +36,7 @@ export function newSegment(
   const header: SegmentHeader = {
     number,
     keyId: active.keyId,
+    opaque: !clear && keys.opaque,
     node16: active.node16,
     epoch: clear ? 0 : active.epoch,
     salt: random.public(saltBytes),
@@ -69,6 +70,7 @@ export function newSegment(
     epoch: header.epoch,
     subkey: clear ? new Uint8Array(0) : segmentSubkey(keys, header),
     macKey,
+    outerKey: segmentOuterKey(input, header),
     prefix: storagePrefix(place),
     chainMac: header.chainMac,
     sealsMax,
@@ -81,4 +83,5 @@ export function newSegment(
 export function forgetKeys(plan: SegmentPlan): void {
   plan.subkey.fill(0);
   plan.macKey.fill(0);
+  plan.outerKey.fill(0);
 }

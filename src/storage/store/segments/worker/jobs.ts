@@ -3,13 +3,14 @@
  * so that a worker thread can run them. They only receive keys of single segments, never a DEK.
  * @module
  */
+
 import { assert } from "../../../../base/assert.ts";
 import { type ErrorCode, StrongroomError } from "../../../../base/errors.ts";
 import type { Disk } from "../../../../base/ports.ts";
 import type { CommitFields } from "../../../../formats/codec/record.ts";
 import { isDiskFull } from "../../../../formats/files/batch-file.ts";
 import { alignUp } from "../../../../formats/files/framing.ts";
-import type { MacKey, Primitives } from "../../../../platform/crypto/primitives.ts";
+import type { Primitives } from "../../../../platform/crypto/primitives.ts";
 import { isSystemError } from "../../../../platform/disk/path-errors.ts";
 import type { SegmentPlan } from "../format/header.ts";
 import {
@@ -19,6 +20,7 @@ import {
   type HintIdentity,
   toDecodedHint,
 } from "../format/hint.ts";
+import { FileKeys, type RawFileKeys } from "../format/segment-keys.ts";
 import { reading } from "./read-errors.ts";
 import { type CopyList, CopyReader, type CopySource } from "./record-copier.ts";
 import { type ScanTarget, scanSegment } from "./segment-scan.ts";
@@ -74,12 +76,14 @@ export type Job =
       readonly segment: string;
       readonly identity: HintIdentity;
       readonly macKey: Uint8Array;
+      readonly outerKey: Uint8Array;
     }
   /** Verifies the frames and the commit chain of a closed segment. */
   | {
       readonly type: "inspect";
       readonly target: ScanTarget;
       readonly macKey: Uint8Array;
+      readonly outerKey: Uint8Array;
     }
   /** Appends records of another segment as one run. */
   | {
@@ -193,9 +197,9 @@ export class StoreJobs {
       case "remove":
         return this.remove(job.directory, job.paths);
       case "hint":
-        return this.hint(job.path, job.segment, job.identity, job.macKey);
+        return this.hint(job.path, job.segment, job.identity, job);
       case "inspect":
-        return this.inspect(job.target, job.macKey);
+        return this.inspect(job.target, job);
     }
   }
 
@@ -252,6 +256,7 @@ export class StoreJobs {
   private sourceOf(source: CopySource): CopyReader {
     if (this.copyReader?.source.number === source.number) {
       source.key.fill(0);
+      source.outerKey.fill(0);
       return this.copyReader;
     }
     this.copyReader?.close();
@@ -299,15 +304,15 @@ export class StoreJobs {
     return done;
   }
 
-  private inspect(target: ScanTarget, macKey: Uint8Array): JobOutcome {
-    return this.withMac(macKey, (mac) => {
+  private inspect(target: ScanTarget, raw: RawFileKeys): JobOutcome {
+    return new FileKeys(this.primitives, raw).once((keys) => {
       const { closed, chainMac } = target;
       const own = {
         ...target,
         chainMac: asBuffer(chainMac),
         closed: closed && { length: closed.length, lastMac: asBuffer(closed.lastMac) },
       };
-      const { entries, proofs } = reading(target.path, () => scanSegment(this.disk, own, mac));
+      const { entries, proofs } = reading(target.path, () => scanSegment(this.disk, own, keys));
       return { ...done, hint: toDecodedHint(entries, proofs) };
     });
   }
@@ -316,12 +321,12 @@ export class StoreJobs {
     path: string,
     segment: string,
     identity: HintIdentity,
-    macKey: Uint8Array,
+    raw: RawFileKeys,
   ): JobOutcome {
-    return this.withMac(macKey, (mac) => {
+    return new FileKeys(this.primitives, raw).once((keys) => {
       const own = { ...identity, lastMac: asBuffer(identity.lastMac) };
       try {
-        return { ...done, hint: this.readHint(path, segment, own, mac) };
+        return { ...done, hint: this.readHint(path, segment, own, keys) };
       } catch (error) {
         if (!isSystemError(error)) throw error;
         // The caller reads the segment next, which reveals whether the disk has a problem.
@@ -334,25 +339,15 @@ export class StoreJobs {
     path: string,
     segment: string,
     identity: HintIdentity,
-    mac: MacKey,
+    keys: FileKeys,
   ): DecodedHint | null {
     if (this.disk.status(path) === null) return null;
     const data = this.disk.readFile(path);
     const file = this.disk.open(segment, { mode: "read" });
     try {
-      return decodeHint(identity, data, mac, file);
+      return decodeHint(identity, data, keys, file);
     } finally {
       file.close();
-    }
-  }
-
-  private withMac(macKey: Uint8Array, use: (mac: MacKey) => JobOutcome): JobOutcome {
-    const mac = this.primitives.mac(macKey);
-    macKey.fill(0);
-    try {
-      return use(mac);
-    } finally {
-      mac.dispose();
     }
   }
 

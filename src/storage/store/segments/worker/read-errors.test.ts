@@ -11,6 +11,7 @@ import { MemoryDisk } from "../../../../platform/testing/memory-disk.ts";
 import { sized } from "../../../../platform/testing/sized.ts";
 import { commitAt, foresee, physicalOf, putText } from "../../suite.ts";
 import { corrupt, faultKinds, fingerprint, rewriteFile } from "../../testing/faults.ts";
+import { readInner, writeInner } from "../../testing/frames.ts";
 import { TestKeys } from "../../testing/keys.ts";
 import { nameCount, Oracle, openTestStore, script, storeDirectory } from "../../testing/world.ts";
 
@@ -105,19 +106,17 @@ test("store: a corrupted record in a prefetch does not affect the others", async
   for (const name of names) putText(run, name, name.padEnd(500));
   await store.flush(run, commitAt(1));
   const path = `${storeDirectory}/0000000001.segment`;
-  const data = Buffer.from(disk.readFile(path));
+  const data = readInner(disk, path);
   const at = data.indexOf(physicalOf("k5"));
-  const file = disk.open(path, { mode: "write" });
   const bodyAt = at - physicalAt;
   for (const place of [bodyAt - frameHeaderBytes, bodyAt, at, at + 60, at + 300]) {
-    file.write(Buffer.of(data[place]! ^ 1), place);
+    writeInner(disk, path, Buffer.of(data[place]! ^ 1), place);
     foresee(store, names);
     const corrupted = names.filter((name) => read(store, name) instanceof Error);
     expect(corrupted, `byte ${place - at}`).toEqual(["k5"]);
     expect(read(store, "k6")).toBe("k6".padEnd(500));
-    file.write(data.subarray(place, place + 1), place);
+    writeInner(disk, path, data.subarray(place, place + 1), place);
   }
-  file.close();
   foresee(store, [...names.slice(0, 15), "absent"]);
   expect(names.map((name) => read(store, name))).toEqual(names.map((name) => name.padEnd(500)));
   expect(read(store, "absent")).toBeNull();

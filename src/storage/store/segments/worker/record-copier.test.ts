@@ -1,6 +1,7 @@
 // Goal: the copier copies exactly the requested records, unchanged, and reads little else.
 // Method: segments made by the real writer. Bytes are changed as an attacker with access to the
 // disk could, with correct checksums. A wrapper counts the bytes read.
+
 import { beforeEach, expect, test } from "vitest";
 import type { Disk, DiskFile } from "../../../../base/ports.ts";
 import {
@@ -10,9 +11,11 @@ import {
   sealedPutOverhead,
 } from "../../../../formats/codec/record.ts";
 import { fileSeed, frameHeaderBytes, writeFrameHeader } from "../../../../formats/files/framing.ts";
+import { pieceEnd, pieceStart } from "../../../../formats/files/outer-layer.ts";
 import { nodePrimitives } from "../../../../platform/crypto/node.ts";
 import { MemoryDisk } from "../../../../platform/testing/memory-disk.ts";
 import { HintEntries } from "../format/hint.ts";
+import { FileKeys } from "../format/segment-keys.ts";
 import { CopyReader, copyExpired, copyWhole } from "./record-copier.ts";
 import { SegmentRun } from "./run.ts";
 import { placeRow } from "./run-progress.ts";
@@ -24,6 +27,7 @@ const commit = { number: 1, appliedIndex: 2, logDigest: Buffer.alloc(32, 3), com
 const prefix = Buffer.alloc(8);
 const key = Buffer.alloc(16, 9);
 const bodyBytes = 100;
+const outerKey = Buffer.alloc(0);
 
 let disk: MemoryDisk;
 let places: Uint32Array;
@@ -57,6 +61,7 @@ function write(puts: number, under = 5): void {
     chainMac: Buffer.alloc(32, 4),
     subkey: Buffer.alloc(96, 2),
     macKey: Buffer.alloc(32, 3),
+    outerKey,
     sealsMax: 1 << 20,
   };
   const writer = new SegmentWriter(disk, nodePrimitives, plan, new HintEntries());
@@ -70,15 +75,15 @@ function write(puts: number, under = 5): void {
   const image = { buffer: run.buffer, end: run.bytes, sequence: 1, compress: false };
   places = writer.write(image, commit).places;
   writer.close();
-  const mac = nodePrimitives.mac(Buffer.alloc(32, 3));
+  const keys = new FileKeys(nodePrimitives, { macKey: Buffer.alloc(32, 3), outerKey });
   const chain = { chainNumber: 0, chainMac: Buffer.alloc(32, 4) };
   const target = { path: "/d/7", number, sealed: keyId !== 0, closed: null, ...chain };
-  ({ proofs } = scanSegment(disk, target, mac));
+  ({ proofs } = scanSegment(disk, target, keys));
 }
 
 function reader(from: Disk = disk, cold = false): CopyReader {
   const key = Buffer.alloc(32, keyId === 0 ? 3 : 2);
-  const source = { path: "/d/7", number, keyId, key, prefix, cold };
+  const source = { path: "/d/7", number, keyId, key, outerKey, prefix, cold };
   return new CopyReader(from, nodePrimitives, source);
 }
 
@@ -197,8 +202,10 @@ test("copy: nearby records are read together, and large gaps are skipped", () =>
   const all = [...near, ...far];
   copy(all, headers(all), undefined, counting);
   const frame = frameHeaderBytes + lengthOf(0);
-  expect(counted).toEqual([11 * frame, frame, frame]);
+  const span = (first: number, last = first) =>
+    pieceEnd(offsetOf(last) + frame) - pieceStart(offsetOf(first));
+  expect(counted).toEqual([span(10, 20), span(500), span(1000)]);
   counted.length = 0;
   copy(all, headers(all), undefined, counting, true);
-  expect(counted).toEqual([991 * frame]);
+  expect(counted).toEqual([span(10, 1000)]);
 });

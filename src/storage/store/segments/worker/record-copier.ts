@@ -8,6 +8,7 @@
  * a verified hint or scan. Control records are not read again: they come from that hint or scan.
  * @module
  */
+
 import { detachBuffer, putSafe64 } from "../../../../base/bytes.ts";
 import { StrongroomError } from "../../../../base/errors.ts";
 import type { Disk, DiskFile } from "../../../../base/ports.ts";
@@ -21,9 +22,11 @@ import {
   sealedPutOverhead,
 } from "../../../../formats/codec/record.ts";
 import { fileSeed, frameHeaderBytes, frameIsWhole } from "../../../../formats/files/framing.ts";
+import { pieceEnd, pieceStart, readPieces } from "../../../../formats/files/outer-layer.ts";
 import { RecordOpener } from "../../../../formats/sealed/record.ts";
-import type { MacKey, Primitives } from "../../../../platform/crypto/primitives.ts";
+import type { MacKey, Primitives, XtsKey } from "../../../../platform/crypto/primitives.ts";
 import { macBytes } from "../format/header.ts";
+import { openOuterKey } from "../format/segment-keys.ts";
 import { markCompressed, markPlain, runTailBytes } from "./run.ts";
 
 /** A closed segment to copy from. Can be cloned between threads. */
@@ -34,6 +37,8 @@ export interface CopySource {
   readonly keyId: number;
   /** 32 bytes: the segment's subkey, or its MAC key if it is unencrypted. The copier zeroes it. */
   readonly key: Uint8Array;
+  /** Empty unless the segment is opaque. The copier zeroes it. */
+  readonly outerKey: Uint8Array;
   readonly prefix: Uint8Array;
   /**
    * True if parts are not in the page cache. One large read is then faster than several small ones.
@@ -70,6 +75,7 @@ export class CopyReader {
   private readonly opener: RecordOpener | null;
   /** Null for an encrypted segment. */
   private readonly mac: MacKey | null;
+  private readonly outer: XtsKey | null;
   private readonly proof = Buffer.alloc(macBytes);
   private readonly seed: number;
   private window: Buffer;
@@ -83,6 +89,7 @@ export class CopyReader {
     this.opener = keyId === 0 ? null : new RecordOpener(primitives, key, prefix, keyId);
     this.mac = keyId === 0 ? primitives.mac(key) : null;
     key.fill(0);
+    this.outer = openOuterKey(primitives, source.outerKey);
     try {
       this.file = disk.open(source.path, { mode: "read" });
     } catch (error) {
@@ -95,6 +102,7 @@ export class CopyReader {
   private forgetKeys(): void {
     this.opener?.dispose();
     this.mac?.dispose();
+    this.outer?.dispose();
   }
 
   close(): void {
@@ -154,20 +162,22 @@ export class CopyReader {
     const offset = table[row];
     const bytes = frameHeaderBytes + table[row + 1];
     if (offset >= this.windowFrom && offset + bytes <= this.windowFrom + this.windowLength) return;
+    const start = pieceStart(offset);
     let end = offset + bytes;
     const gapMax = this.source.cold ? coldGapBytesMax : gapBytesMax;
     for (let next = row + copyRowWords; next < table.length; next += copyRowWords) {
       const from = table[next];
       const to = from + frameHeaderBytes + table[next + 1];
-      if (from < end || from - end > gapMax || to - offset > windowBytesMax) break;
+      if (from < end || from - end > gapMax || to - start > windowBytesMax) break;
       end = to;
     }
-    if (end - offset > this.window.length) this.widen(end - offset);
-    this.windowFrom = offset;
+    const wanted = pieceEnd(end) - start;
+    if (wanted > this.window.length) this.widen(wanted);
+    this.windowFrom = start;
     // After a failed read the window must not count as valid.
     this.windowLength = 0;
-    this.windowLength = this.file.read(this.window.subarray(0, end - offset), offset);
-    if (this.windowLength < bytes) throw this.corrupted(offset);
+    this.windowLength = readPieces(this.file, this.outer, this.window.subarray(0, wanted), start);
+    if (start + this.windowLength < offset + bytes) throw this.corrupted(offset);
   }
 
   /**

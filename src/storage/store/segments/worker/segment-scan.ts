@@ -7,6 +7,7 @@
  * write). In a closed one it must reach the length and the MAC recorded in the manifest.
  * @module
  */
+
 import { ByteWriter, detachBuffer, equalBytes } from "../../../../base/bytes.ts";
 import { StrongroomError } from "../../../../base/errors.ts";
 import type { Disk } from "../../../../base/ports.ts";
@@ -26,10 +27,11 @@ import {
   type ScannedDisk,
   type ScannedFile,
 } from "../../../../formats/files/scanner.ts";
-import type { MacKey } from "../../../../platform/crypto/primitives.ts";
+import type { MacKey, XtsKey } from "../../../../platform/crypto/primitives.ts";
 import type { SegmentHeader } from "../format/header.ts";
 import { HintEntries } from "../format/hint.ts";
 import { RunDigest } from "../format/run-digest.ts";
+import type { FileKeys } from "../format/segment-keys.ts";
 
 export interface ScanTarget {
   readonly path: string;
@@ -103,7 +105,7 @@ class SegmentScan {
   }
 
   /** Yields at regular intervals, so that other work can run on the thread. */
-  *run(file: ScannedFile): Generator<number> {
+  *run(file: ScannedFile, outer: XtsKey | null): Generator<number> {
     let pauseAt = pauseBytes;
     const end = this.target.closed?.length ?? file.size();
     const windowBytes = Math.min(windowBytesMax, Math.max(end, blockBytes));
@@ -111,6 +113,7 @@ class SegmentScan {
       seed: fileSeed(this.target.number),
       end,
       windowBytes,
+      outer,
     });
     this.digest.begin(this.lastMac);
     while (scanner.next()) {
@@ -183,13 +186,13 @@ class SegmentScan {
 export function* scanInSteps(
   disk: ScannedDisk,
   target: ScanTarget,
-  mac: MacKey,
+  { mac, outer }: FileKeys,
   visitor: ScanVisitor = {},
 ): Generator<number, ScanResult> {
   const file = disk.open(target.path, { mode: "read" });
   const scan = new SegmentScan(target, mac, visitor);
   try {
-    yield* scan.run(file);
+    yield* scan.run(file, outer);
   } finally {
     file.close();
   }
@@ -207,10 +210,10 @@ export function* scanInSteps(
 export function scanSegment(
   disk: Disk,
   target: ScanTarget,
-  mac: MacKey,
+  keys: FileKeys,
   visitor: ScanVisitor = {},
 ): ScanResult {
-  return runSteps(scanInSteps(disk, target, mac, visitor));
+  return runSteps(scanInSteps(disk, target, keys, visitor));
 }
 
 /** Runs a generator to completion and returns its result. */

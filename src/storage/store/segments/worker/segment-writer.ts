@@ -37,15 +37,25 @@ import {
   writeFrameHeader,
 } from "../../../../formats/files/framing.ts";
 import { RecordOpener, RecordSealer } from "../../../../formats/sealed/record.ts";
-import type { MacKey, Primitives } from "../../../../platform/crypto/primitives.ts";
+import type { Primitives } from "../../../../platform/crypto/primitives.ts";
 import type { SegmentPlan } from "../format/header.ts";
 import { encodeHint, type HintEntries } from "../format/hint.ts";
 import { RunDigest } from "../format/run-digest.ts";
+import { FileKeys } from "../format/segment-keys.ts";
 import { compressFrame, markCompressed, markPlain } from "./run.ts";
 import { RunProgress } from "./run-progress.ts";
 
 /** Maximum bytes per write. Log writes, which clients wait for, queue behind each of them. */
 const writeBytesMax = 512 * 1024;
+
+/** The writers of a thread share this memory, because each write is synchronous. */
+const outerBuffers = new WeakMap<Disk, Buffer>();
+
+function outerBufferOf(disk: Disk): Buffer {
+  const buffer = outerBuffers.get(disk) ?? disk.alignedBuffer(writeBytesMax);
+  outerBuffers.set(disk, buffer);
+  return buffer;
+}
 
 /** Frames of a run in memory, from offset 0 to `end`. */
 interface RunImage {
@@ -72,7 +82,7 @@ export class SegmentWriter {
   private synced = true;
   private readonly disk: Disk;
   private readonly file: DiskFile;
-  private readonly mac: MacKey;
+  private readonly keys: FileKeys;
   private readonly sealer: RecordSealer | null = null;
   private readonly opener: RecordOpener | null = null;
   private readonly digest: RunDigest;
@@ -92,17 +102,17 @@ export class SegmentWriter {
   constructor(disk: Disk, primitives: Primitives, plan: SegmentPlan, hint: HintEntries) {
     this.disk = disk;
     this.hint = hint;
-    this.plan = { ...plan, subkey: new Uint8Array(0), macKey: new Uint8Array(0) };
+    const none = new Uint8Array(0);
+    this.plan = { ...plan, subkey: none, macKey: none, outerKey: none };
     this.seed = fileSeed(plan.number);
     this.lastMac = Buffer.from(plan.chainMac);
-    this.mac = primitives.mac(plan.macKey);
-    this.digest = new RunDigest(this.mac);
+    this.keys = new FileKeys(primitives, plan);
+    this.digest = new RunDigest(this.keys.mac);
     if (plan.keyId !== 0) {
       this.sealer = new RecordSealer(primitives, plan.subkey, plan.prefix, plan, plan.sealsMax);
       this.opener = new RecordOpener(primitives, plan.subkey, plan.prefix, plan.keyId);
     }
     plan.subkey.fill(0);
-    plan.macKey.fill(0);
     this.file = this.orDispose(() => disk.open(plan.path, { mode: "create", direct: true }));
     try {
       const block = disk.alignedBuffer(blockBytes);
@@ -315,9 +325,17 @@ export class SegmentWriter {
     for (let at = progress.written; at < end; at = progress.written) {
       const next = Math.min(at + writeBytesMax, end);
       this.synced = false;
-      this.file.write(buffer.subarray(at, next), this.position + at);
+      this.writeBlocks(buffer.subarray(at, next), this.position + at);
       progress.written = next;
     }
+  }
+
+  /** Leaves the blocks unchanged, because the run is still needed for the index or for a retry. */
+  private writeBlocks(blocks: Buffer, position: number): void {
+    const { outer } = this.keys;
+    const stored = outer === null ? blocks : outerBufferOf(this.disk).subarray(0, blocks.length);
+    outer?.encrypt(blocks, stored, position);
+    this.file.write(stored, position);
   }
 
   private commit(buffer: Buffer, at: number, commit: CommitFields): Buffer {
@@ -349,7 +367,7 @@ export class SegmentWriter {
     const { keyId, number, hintPath } = this.plan;
     const identity = { keyId, number, length: this.position, lastMac: this.lastMac };
     try {
-      const encoded = encodeHint(identity, this.hint, this.mac);
+      const encoded = encodeHint(identity, this.hint, this.keys);
       this.disk.replaceFile(hintPath, encoded);
       detachBuffer(encoded);
     } catch (error) {
@@ -364,7 +382,7 @@ export class SegmentWriter {
   dispose(): void {
     this.file?.close();
     this.digest.dispose();
-    this.mac.dispose();
+    this.keys.dispose();
     this.sealer?.dispose();
     this.opener?.dispose();
   }

@@ -1,0 +1,34 @@
+#!/bin/sh
+# Usage: old-release.sh first|second
+# Prints the path of the program of 1.0.0-rc.1 or 1.0.0-rc.2. The first call builds it from the
+# repository's history, unless FIRST_RELEASE_DIR or SECOND_RELEASE_DIR names a built checkout.
+set -eu
+case $1 in
+first)
+  version=1.0.0-rc.1 variable=FIRST_RELEASE_DIR
+  commit=1d95826be38dd7b32751d68295c74e104b1e5432 ;;
+second)
+  version=1.0.0-rc.2 variable=SECOND_RELEASE_DIR
+  commit=e3025bc6fb7cdc392865885865e041c87ec72468 ;;
+esac
+built=$(printenv "$variable" || true)
+[ -z "$built" ] || exec sh "$built/scripts/program.sh"
+cd "$(dirname -- "$0")/.."
+folder=.$1-release
+mkdir -p "$folder"
+# Several walks may need the program at once.
+exec 9>"$folder/lock"
+flock 9
+if [ ! -f "$folder/built" ]; then
+  git cat-file -e "$commit" 2>/dev/null || {
+    echo "strongroom: this clone lacks the commit of $version. Run 'git fetch --unshallow'," \
+      "or set $variable to a built checkout of that version" >&2
+    exit 1
+  }
+  echo "strongroom: building $version in $folder" >&2
+  git archive "$commit" | tar -x -C "$folder"
+  sh "$folder/scripts/install.sh" >&2
+  sh "$folder/scripts/build.sh" >&2
+  touch "$folder/built"
+fi
+exec sh "$folder/scripts/program.sh"

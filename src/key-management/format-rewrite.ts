@@ -1,0 +1,30 @@
+/**
+ * Rewrites the files that an upgrade has left in an old format. The job looks only at the keyring
+ * and the files, so it also continues after a restart, a snapshot or a restore.
+ * @module
+ */
+import { requestBytes } from "../formats/codec/stamp.ts";
+import { oldFormatKeys } from "../replica/keystate/old-format.ts";
+import { uploadProblem } from "./erasure/backups.ts";
+import { rewriteBytesPerSecond } from "./erasure/schedule.ts";
+import { rewriting } from "./operations.ts";
+import type { KeyRequests } from "./requests.ts";
+
+/**
+ * Adds the job that starts a rewrite for each key with files in an old format on this node, once
+ * the leader has rotated it (policy.ts). It respects a rewrite that an operator has stopped.
+ */
+export function addFormatRewriteJob(requests: KeyRequests): void {
+  const { replica } = requests;
+  const { jobs, rewrites, storageKeys, node } = replica;
+  jobs.whileServing("format-rewrite", { everyMs: 1000, alarm: "rewrite-failed" }, async () => {
+    if (!storageKeys.isRegistered(storageKeys.needed)) return;
+    for (const { id, purpose, state } of oldFormatKeys(replica)) {
+      if (state === "active" || (rewrites.info(id)?.state ?? "done") !== "done") continue;
+      // Deleting the log would leave a gap in the backup.
+      if (purpose === "log" && uploadProblem(replica) !== null) continue;
+      const request = node.random.public(requestBytes).toString("hex");
+      await rewriting(requests).startRewrite(request, id, rewriteBytesPerSecond);
+    }
+  });
+}

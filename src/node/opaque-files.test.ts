@@ -1,0 +1,167 @@
+// Goal: from feature level 3, the files show no structure to someone without a key, and an upgrade
+// gets every node there without further help.
+// Method: statistical checks that know no format. Each must find something at level 2.
+// @module-tag virtual-time
+import { expect, onTestFinished, test, vi } from "vitest";
+import { thisBuild } from "../base/feature-level.ts";
+import { closeAll, inStep, leaderOf, TestCluster } from "../cluster/testing/nodes.ts";
+import { certified, erase } from "../key-management/testing/erasing.ts";
+import { type KeyNode, openSingle } from "../key-management/testing/group.ts";
+import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { MemoryObjects } from "../platform/testing/memory-objects.ts";
+import { pause, until } from "../platform/testing/wait.ts";
+import { wrappedKeysOfStore } from "../storage/store/segments/recovery/salvage.ts";
+import { atIndex, BackupRig, replicaOf, shipped } from "./restore/testing/rig.ts";
+import { fresh, type TestNode } from "./testing/harness.ts";
+import { structureIn } from "./testing/structure.ts";
+
+const expiryMs = Date.UTC(2031, 0) + 317;
+const everything = ["compressible blocks", "exact sizes", "expiry times", "repeated pieces"];
+const at = (initialLevel: number) => ({ build: { ...thisBuild, initialLevel } });
+const oldKeys = ({ node }: TestNode) => node.status().oldFormatKeys;
+const killed = ({ disk }: KeyNode): MemoryDisk => disk.fork({ kind: "dropped" });
+
+const filesIn = (disk: MemoryDisk, folder: string) =>
+  new Map([...disk.contents()].filter(([path]) => path.startsWith(folder)));
+const structureOn = (disk: MemoryDisk) => structureIn(filesIn(disk, "/data/"), expiryMs);
+
+async function fill({ run, node }: TestNode): Promise<void> {
+  const names = Array.from({ length: 200 }, (_, n) => `answer:${n}`);
+  await Promise.all(names.map((name) => run("set", name, "yes", "pxat", `${expiryMs}`)));
+  await run("hset", "large", ...names.flatMap((name) => [name, "v".repeat(80)]));
+  await node.checkpoint();
+  await run("del", ...names.slice(150));
+  await node.checkpoint();
+}
+
+test.each([2, 3])("confidentiality: only level 3 hides the structure (level %i)", async (level) => {
+  const first = await openSingle({}, at(level));
+  await fill(first);
+  // Recovery writes the open segment's hint, and the compactor writes its own files.
+  const second = await openSingle({}, {}, killed(first));
+  await fill(second);
+  expect(structureOn(second.disk)).toEqual(level === 2 ? everything : []);
+  await second.replica.store.compactor.compact();
+  expect(structureOn(second.disk)).toEqual(level === 2 ? everything : []);
+  expect(await second.run("get", "answer:1")).toContain("yes");
+  await pause(3000);
+  expect(second.node.status().active).toEqual(first.node.status().active);
+});
+
+test.each([2, 3])("confidentiality: only level 3 pads entries (level %i)", async (level) => {
+  const { run, replica } = await openSingle({}, at(level));
+  using sealed = vi.spyOn(replica.session, "seal");
+  for (let length = 0; length < 64; length++) await run("set", "answer", "x".repeat(length));
+  const lengths = new Set(sealed.mock.results.map(({ value }) => value.length));
+  expect(lengths.size).toBe(level === 2 ? 64 : 1);
+});
+
+test("padding: the leader applies as many bytes as a follower, whatever its buffer", async () => {
+  const cluster = new TestCluster();
+  const nodes = [await cluster.open("a"), await cluster.open("b")];
+  onTestFinished(() => closeAll(nodes));
+  await inStep(nodes);
+  const applied = () => nodes.map((node) => replicaOf(node).machine.appliedBytes);
+  for (const length of [1, 65_490, 300_001, 1]) {
+    const before = applied();
+    await nodes[0].run("set", "k", "x".repeat(length));
+    await inStep(nodes);
+    const [own, other] = applied().map((bytes, n) => bytes - before[n]);
+    expect([own % 256, own]).toEqual([0, other]);
+  }
+});
+
+test("upgrade: a node that is killed at once still replaces its store and its log", async () => {
+  const first = await openSingle({}, at(2));
+  await fill(first);
+  const { storage, log } = first.node.status().active;
+  const oldLog = [...filesIn(first.disk, "/data/log/0").values()].map((bytes) =>
+    bytes.subarray(4096, 4096 + 64),
+  );
+  await first.keys.raiseLevel(fresh(), 3);
+  expect(oldKeys(first)).toEqual([storage, log]);
+  const second = await openSingle({}, {}, killed(first));
+  await until(() => oldKeys(second) === undefined);
+  expect(structureOn(second.disk)).toEqual([]);
+  const files = Buffer.concat([...second.disk.contents().values()]);
+  expect(oldLog.filter((start) => start.some(Boolean) && files.includes(start))).toEqual([]);
+  for (const keyId of [storage, log]) await second.keys.retire(fresh(), keyId);
+  expect(await second.run("get", "answer:1")).toContain("yes");
+});
+
+test("upgrade: a new leader continues, and a node that was down catches up", async () => {
+  const cluster = new TestCluster();
+  const a = await cluster.open("a", {}, at(2));
+  const nodes = [await cluster.open("b"), await cluster.open("c")];
+  onTestFinished(() => closeAll(nodes));
+  await fill(a);
+  await a.node.keys.raiseLevel(fresh(), 3);
+  await cluster.kill(a);
+  const leader = await leaderOf(nodes);
+  expect(oldKeys(leader)).toBeDefined();
+  await until(() => oldKeys(leader) === undefined);
+  nodes.push(await cluster.open("a"));
+  await inStep(nodes);
+  await until(() => nodes.every((node) => oldKeys(node) === undefined));
+  expect([...cluster.disks.values()].map(structureOn)).toEqual([[], [], []]);
+});
+
+test("upgrade: old files are reported while a KEK is missing for the rotation", async () => {
+  const first = await openSingle({}, at(2));
+  await fill(first);
+  const node = await openSingle({ keks: ["test:a"] }, {}, killed(first));
+  await node.keys.raiseLevel(fresh(), 3);
+  await until(() => node.alarms.some((alarm) => alarm.startsWith("rotation-failed")));
+  expect(oldKeys(node)).toHaveLength(2);
+  // New data is hidden nevertheless.
+  await node.run("set", "later", "v", "pxat", `${expiryMs + 1}`);
+  await node.node.checkpoint();
+  expect(structureIn(node.disk.contents(), expiryMs + 1)).not.toContain("expiry times");
+});
+
+test("upgrade: a base backup of level 2 never contains an opaque segment", async () => {
+  const rig = new BackupRig(new MemoryObjects());
+  const opened = await rig.open(new MemoryDisk(), { flushIntervalMs: Infinity }, at(2));
+  onTestFinished(() => opened.node.close());
+  await fill(opened);
+  await shipped(opened);
+  const { store, backup } = replicaOf(opened);
+  const link = store.linkFiles.bind(store);
+  const raised = Promise.withResolvers<number>();
+  vi.spyOn(store, "linkFiles").mockImplementationOnce(async (directory) => {
+    const { appliedIndex } = await opened.node.keys.raiseLevel(fresh(), 3);
+    await store.compactor.compact();
+    raised.resolve(appliedIndex);
+    return link(directory);
+  });
+  await backup?.requestBase();
+  const target = atIndex((await raised.promise) - 1);
+  await pause(3000);
+  const hasOpaque = (node: TestNode) => replicaOf(node).store.readManifest().state.wrapped.size > 0;
+  expect(await rig.restored({ target }, hasOpaque)).toBe(false);
+});
+
+test("rewrap: a new KEK can rebuild the keyring file, and a removed one is gone", async () => {
+  const first = await openSingle({ keks: ["test:a"] });
+  const node = await openSingle({}, {}, killed(first));
+  await fill(node);
+  const { kekId } = await node.keys.addKek(fresh(), "test:b");
+  const disk = killed(node);
+  disk.unlink("/data/encryption/keys.json");
+  const rebuilt = await openSingle({ keks: ["test:b"] }, {}, disk);
+  expect(await rebuilt.run("get", "answer:1")).toContain("yes");
+  await node.keys.removeKek(fresh(), first.replica.node.kekSet.keks[0].id, false);
+  const copies = [...wrappedKeysOfStore(killed(node), "/data/store").values()].flat();
+  expect(copies.map((copy) => copy.kekId)).toEqual([kekId]);
+});
+
+test("erasure: a certificate names the WATCH filter until a cycle has reset it", async () => {
+  const node = await openSingle({}, at(2));
+  const { buckets } = node.replica.databases.resident.deletions;
+  await fill(node);
+  expect(await certified(node, await erase(node, "answer:1"))).toContain("WATCH filter");
+  expect(new Set(buckets).size).toBeGreaterThan(1);
+  await node.keys.raiseLevel(fresh(), 3);
+  expect(await certified(node, await erase(node, "answer:2"))).not.toContain("WATCH filter");
+  expect(new Set(buckets).size).toBe(1);
+});
