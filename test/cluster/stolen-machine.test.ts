@@ -77,6 +77,7 @@ test("stolen machine: two machines lock out one that knew the next authority", {
   expect((await a.run("health")).output).toContain("a lockout has not finished");
   const thief = await Thief.of(c.file, kek);
   await thief.enter([a.address, b.address]);
+  await thief.divert(a.file);
   expect((await a.run("cluster", "remove", c.host)).output).toContain("MACHINE_IS_VOTER");
   await c.kill();
   await until(async () => {
@@ -92,6 +93,18 @@ test("stolen machine: two machines lock out one that knew the next authority", {
   await thief.requireShutOut([a.address, b.address]);
   await expectWrites(a);
   expect((await a.run("health")).output).not.toContain("a lockout has not finished");
+});
+
+test("stolen machine: the members that a thief has added can be removed", { timeout }, async () => {
+  const thief = await Thief.of(a.file, kek);
+  for (const id of [1n, 2n])
+    await thief.changeMember(a.file, "addLearner", id, [`http://127.0.0.1:${id}`]);
+  for (const _ of [1, 2]) {
+    const refusal = await a.admin.replaceAuthority({}).catch(String);
+    const [, name] = /cluster remove ([^`]+)/.exec(String(refusal)) ?? [];
+    expect((await a.run("cluster", "remove", name)).output).toContain("has been removed");
+  }
+  expect(await a.admin.replaceAuthority({})).toMatchObject({ isDone: true });
 });
 
 test("stolen machine: if it returns, it can join even during a lockout", { timeout }, async () => {

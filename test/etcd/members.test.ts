@@ -58,7 +58,7 @@ test("members: a change waits for another's lock to expire, and never drops a vo
   await transactWithRetries(channel, keepAliveTime, { success: [put] });
   channel.close();
   const [{ id, peerUrl }] = await members();
-  await expect(eventually(() => list.removeSpare(peerUrl))).rejects.toThrow("MACHINE_IS_VOTER");
+  await expect(eventually(() => list.removeSpare(id))).rejects.toThrow("MACHINE_IS_VOTER");
   const replace = () => list.advance({ peerUrl, replaces: id, hasStore: true, wasAdded: false });
   const outcome = () => replace().then(({ kind }) => kind, String);
   await until(async () => (await outcome()).includes("another change of members is in progress"));

@@ -100,7 +100,12 @@ export function etcdArguments(host: Host, overrides: EtcdFlags): string[] {
  * @returns its exit status, the message of its panic or "", and whether it was asked to stop.
  */
 export async function runEtcd(host: Host, processes: Supervisor, argv: string[]) {
-  const environment = { GOMEMLIMIT: String(etcdBytesFor(memoryBytes(host.context.disk))) };
+  const environment = {
+    GOMEMLIMIT: String(etcdBytesFor(memoryBytes(host.context.disk))),
+    // etcd accepts Raft messages from any http:// URL that an attacker has left in its member list,
+    // and has no flag against that. Nothing can listen on this proxy's port.
+    HTTP_PROXY: "http://127.0.0.1:0",
+  };
   const stdio = ["ignore", "ignore", "pipe", ...host.tls.descriptors] as const;
   const { child, ended } = processes.start("etcd", { argv, environment, stdio, isTied: true });
   let panic = "";

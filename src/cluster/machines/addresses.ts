@@ -23,12 +23,21 @@ export const clientUrlOf = (address: string): string =>
 export const peerUrlOf = (address: string): string =>
   `https://${shifted(address, portOffsets.etcdPeers)}`;
 
-/** The URL is untrusted, and the result ends up in an operator's terminal. */
-export function addressOf({ peerUrl }: { readonly peerUrl: string }): string {
+/**
+ * The URL is untrusted, and the result ends up in an operator's terminal. It differs for each
+ * member, so that the operator can name and remove one that an attacker has added.
+ */
+export function addressOf({
+  id,
+  peerUrl,
+}: {
+  readonly id: string;
+  readonly peerUrl: string;
+}): string {
   const [, address] = /^https:\/\/([\w.:[\]-]{1,255}:[1-9]\d{1,4})$/.exec(peerUrl) ?? [];
   return URL.canParse(`https://${address ?? ""}`)
     ? shifted(address, -portOffsets.etcdPeers)
-    : "unknown.invalid:1";
+    : `member-${id}.invalid:1`;
 }
 
 /** The voters' URLs, starting with this machine's. A learner serves no requests. */

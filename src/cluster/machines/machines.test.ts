@@ -88,9 +88,9 @@ test("token: every truncation is refused", () => {
 
 test("addresses: a node prefers its own member, and never uses a learner", () => {
   expect(endpointsOf(file)).toEqual(["https://b:6384", "https://a:6384"]);
-  expect(addressOf({ peerUrl: peerUrlOf("[fd00::1]:6382") })).toBe("[fd00::1]:6382");
+  expect(addressOf({ id: "7", peerUrl: peerUrlOf("[fd00::1]:6382") })).toBe("[fd00::1]:6382");
   for (const peerUrl of ["", "https://\x1b[2J:6385", "https://a:99999", "https://a:00"])
-    expect(addressOf({ peerUrl })).toBe("unknown.invalid:1");
+    expect(addressOf({ id: "7", peerUrl })).toBe("member-7.invalid:1");
 });
 
 test.each(["fd00::2", "[fd00::2]", "[fd00::2]:6382"])("names: %s finds its machine", (name) => {

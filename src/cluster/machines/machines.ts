@@ -30,7 +30,7 @@ import {
 } from "../../storage/log/cluster-log.ts";
 import { voterCount } from "../../storage/log/etcd/members/plan.ts";
 import { inTime } from "../doctor/examination.ts";
-import { addressOf, peerUrlOf } from "./addresses.ts";
+import { addressOf } from "./addresses.ts";
 import { type RespondingNode, reportMachines } from "./report.ts";
 import { advanceRollover } from "./rollover.ts";
 import { encodeToken } from "./token.ts";
@@ -194,7 +194,9 @@ export class NodeMachines implements Machines {
     // The list may come from a stolen member, until this machine itself has stopped trusting it.
     if (!machines.some(({ nodeId }) => nodeId === this.log.self.nodeId))
       throw new StrongroomError("LOG_UNREACHABLE", "etcd does not list this machine");
-    return advanceRollover(this.replica.node.peers, machines, serialMin);
+    const progress = await advanceRollover(this.replica.node.peers, machines, serialMin);
+    if (progress.isDone) await this.local.members.removeExtraUrls();
+    return progress;
   }
 
   /**
@@ -214,7 +216,7 @@ export class NodeMachines implements Machines {
     )
       throw new StrongroomError("MACHINE_IS_VOTER", found.address);
     requireOtherStore(machines, found);
-    const remove = () => this.local.members.removeSpare(peerUrlOf(found.address));
+    const remove = () => this.local.members.removeSpare(found.memberId);
     await retry(this.replica.node, removalRetries, remove);
     return found;
   }

@@ -80,7 +80,7 @@ export const startsLog = (file: MemberFile | undefined): boolean =>
 /** What a node gets from its supervisor. */
 export interface LocalMachine {
   readonly file: MemberFile;
-  readonly members: Pick<MemberList, "examine" | "removeSpare">;
+  readonly members: Pick<MemberList, "examine" | "removeSpare" | "removeExtraUrls">;
   /** Resolves once the change is durable. */
   update(change: Partial<MemberFile>): Promise<void>;
   /** Wraps the authority's secret, and checks that the KEK can unwrap it. @throws KEK_*. */

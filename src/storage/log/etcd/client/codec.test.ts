@@ -106,7 +106,7 @@ test("responses: member ids keep all 64 bits, and a name may be invalid UTF-8", 
   expect(decodeAlarms(listing(alarm))).toEqual([{ member, kind: 1 }]);
   const named = new MessageWriter().wide(1, member).data(2, Buffer.of(0x61, 0xff));
   expect(decodeMembers(listing(named))).toEqual([
-    { id: member, name: "a\ufffd", peerUrl: "", clientUrl: "", isLearner: false },
+    { id: member, name: "a\ufffd", peerUrl: "", peerUrlCount: 0, clientUrl: "", isLearner: false },
   ]);
 });
 

@@ -16,6 +16,7 @@ export const method = {
   members: "/etcdserverpb.Cluster/MemberList",
   addMember: "/etcdserverpb.Cluster/MemberAdd",
   promoteMember: "/etcdserverpb.Cluster/MemberPromote",
+  updateMember: "/etcdserverpb.Cluster/MemberUpdate",
   removeMember: "/etcdserverpb.Cluster/MemberRemove",
   defragment: "/etcdserverpb.Maintenance/Defragment",
 } as const;

@@ -53,6 +53,7 @@ interface EtcdMember {
   /** Empty for a member that has been added but has not started yet. */
   name: string;
   peerUrl: string;
+  peerUrlCount: number;
   clientUrl: string;
   isLearner: boolean;
 }
@@ -189,6 +190,7 @@ export function decodeMembers(response: Buffer): EtcdMember[] {
     id,
     name: bufferOf(name).toString(),
     peerUrl: bufferOf(peerUrls[0]).toString(),
+    peerUrlCount: peerUrls.length,
     clientUrl: bufferOf(clientUrls[0]).toString(),
     isLearner,
   }));

@@ -19,7 +19,7 @@ function listOn(etcd: ModelEtcd) {
   };
   const list = new MemberList(etcd.servers, etcd.ports);
   const remove = async () => {
-    const code = await list.removeSpare(peerUrl).catch((error) => error.code);
+    const code = await list.removeSpare("7").catch((error) => error.code);
     return spare.isRemoved ? "removed" : code;
   };
   return { spare, remove };

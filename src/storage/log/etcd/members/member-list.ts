@@ -53,7 +53,7 @@ export class MemberList {
   }
 
   /** Tries each endpoint once. It needs a quorum, so the result is never outdated. */
-  async read(): Promise<ListedMember[]> {
+  async read(): Promise<(ListedMember & { readonly peerUrlCount: number })[]> {
     const linearizable = new MessageWriter().integer(1, 1);
     for (let left = this.channel.servers.endpoints.length; ; left--) {
       try {
@@ -95,13 +95,25 @@ export class MemberList {
   }
 
   /** @throws MACHINE_IS_VOTER. */
-  async removeSpare(peerUrl: string): Promise<void> {
+  async removeSpare(id: string): Promise<void> {
     await this.change((members) => {
-      const member = members.find((one) => one.peerUrl === peerUrl);
+      const member = members.find((one) => one.id === id);
       if (member === undefined) return { kind: "done" };
       if (!isSpare(members, member)) throw new StrongroomError("MACHINE_IS_VOTER");
       return { kind: "remove", member };
     });
+  }
+
+  /**
+   * Keeps only each member's first peer URL. Any other comes from an attacker, and makes every join
+   * fail. This needs no lock, because nothing else changes a URL.
+   */
+  async removeExtraUrls(): Promise<void> {
+    for (const { id, peerUrl, peerUrlCount } of await this.read()) {
+      if (peerUrlCount <= 1) continue;
+      const message = new MessageWriter().wide(1, BigInt(`0x${id}`)).data(2, Buffer.from(peerUrl));
+      await this.channel.call(method.updateMember, message, timeoutMs).catch(unreachable);
+    }
   }
 
   private async change(decide: (members: ExaminedMember[]) => JoinStep): Promise<JoinStep> {
