@@ -110,8 +110,9 @@ export const machineErrors = {
     kept: "its files are kept, but the cluster lacks any writes that it has accepted since",
     todo:
       "move its data directory aside, and run `strongroom cluster join TOKEN --announce HOST` " +
-      "with a current token and KEKs; if that cluster was only a copy, stop it and all " +
-      "machines, and run `strongroom cluster recover --lost OTHERS --ignore-backup` here",
+      "with a current token and KEKs; if that cluster was only a copy or a stolen machine, " +
+      "stop or block it, stop all machines, and run `strongroom cluster recover --lost OTHERS " +
+      "--ignore-backup` here",
   },
   MACHINE_MEMBER_LOST: {
     retryable: false,
