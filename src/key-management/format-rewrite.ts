@@ -4,11 +4,23 @@
  * @module
  */
 import { requestBytes } from "../formats/codec/stamp.ts";
-import { oldFormatKeys } from "../replica/keystate/old-format.ts";
+import { oldFormatKeys, opaqueSince } from "../replica/keystate/old-format.ts";
+import type { Replica } from "../replica/replica.ts";
 import { uploadProblem } from "./erasure/backups.ts";
 import { rewriteBytesPerSecond } from "./erasure/schedule.ts";
 import { rewriting } from "./operations.ts";
 import type { KeyRequests } from "./requests.ts";
+
+/** Half of the time for which a rewrite waits for uploads before it deletes the log. */
+const backupLagMsMax = 5000;
+
+/** Deleting the log would leave a gap in a backup that is failing, slow or catching up. */
+function mayDeleteLog(replica: Replica): boolean {
+  const backup = replica.backup?.status();
+  if (backup === undefined) return true;
+  if (uploadProblem(replica) !== null) return false;
+  return backup.shippedIndex >= opaqueSince(replica.control) && backup.lagMs <= backupLagMsMax;
+}
 
 /**
  * Adds the job that starts a rewrite for each key with files in an old format on this node, once
@@ -21,8 +33,7 @@ export function addFormatRewriteJob(requests: KeyRequests): void {
     if (!storageKeys.isRegistered(storageKeys.needed)) return;
     for (const { id, purpose, state } of oldFormatKeys(replica)) {
       if (state === "active" || (rewrites.info(id)?.state ?? "done") !== "done") continue;
-      // Deleting the log would leave a gap in the backup.
-      if (purpose === "log" && uploadProblem(replica) !== null) continue;
+      if (purpose === "log" && !mayDeleteLog(replica)) continue;
       const request = node.random.public(requestBytes).toString("hex");
       await rewriting(requests).startRewrite(request, id, rewriteBytesPerSecond);
     }

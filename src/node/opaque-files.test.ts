@@ -141,6 +141,22 @@ test("upgrade: a base backup of level 2 never contains an opaque segment", async
   expect(await rig.restored({ target }, hasOpaque)).toBe(false);
 });
 
+test("upgrade: the log is kept until a slow backup has uploaded it", async () => {
+  const objects = new MemoryObjects();
+  const opened = await new BackupRig(objects).open(new MemoryDisk(), {}, at(2));
+  onTestFinished(() => opened.node.close());
+  await shipped(opened);
+  objects.fault = (call) => (call === "create" ? pause(15_000).then(() => null) : null);
+  await fill(opened);
+  await opened.node.keys.raiseLevel(fresh(), 3);
+  await pause(14_000);
+  const shippedIndex = opened.node.status().backup?.shippedIndex ?? 0;
+  expect(replicaOf(opened).log.first).toBeLessThanOrEqual(shippedIndex + 1);
+  objects.fault = () => null;
+  await pause(20_000);
+  expect(oldKeys(opened)).toBeUndefined();
+});
+
 test("rewrap: a new KEK can rebuild the keyring file, and a removed one is gone", async () => {
   const first = await openSingle({ keks: ["test:a"] });
   const node = await openSingle({}, {}, killed(first));
