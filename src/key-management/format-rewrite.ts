@@ -4,6 +4,7 @@
  * @module
  */
 import { requestBytes } from "../formats/codec/stamp.ts";
+import { usageOf } from "../replica/keystate/key-usage.ts";
 import { oldFormatKeys, opaqueSince } from "../replica/keystate/old-format.ts";
 import type { Replica } from "../replica/replica.ts";
 import { uploadProblem } from "./erasure/backups.ts";
@@ -34,6 +35,8 @@ export function addFormatRewriteJob(requests: KeyRequests): void {
     for (const { id, purpose, state } of oldFormatKeys(replica)) {
       if (state === "active" || (rewrites.info(id)?.state ?? "done") !== "done") continue;
       if (purpose === "log" && !mayDeleteLog(replica)) continue;
+      // Only the links of a transfer are left, which end with it.
+      if (purpose === "storage" && usageOf(replica, id).storeSegments === 0) continue;
       const request = node.random.public(requestBytes).toString("hex");
       await rewriting(requests).startRewrite(request, id, rewriteBytesPerSecond);
     }

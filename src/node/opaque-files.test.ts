@@ -4,6 +4,7 @@
 // @module-tag virtual-time
 import { expect, onTestFinished, test, vi } from "vitest";
 import { thisBuild } from "../base/feature-level.ts";
+import { removeFolder } from "../cluster/snapshot/send.ts";
 import { closeAll, inStep, leaderOf, TestCluster } from "../cluster/testing/nodes.ts";
 import { certified, erase } from "../key-management/testing/erasing.ts";
 import { type KeyNode, openSingle } from "../key-management/testing/group.ts";
@@ -155,6 +156,25 @@ test("upgrade: the log is kept until a slow backup has uploaded it", async () =>
   objects.fault = () => null;
   await pause(20_000);
   expect(oldKeys(opened)).toBeUndefined();
+});
+
+test("upgrade: old segments are reported while a transfer keeps links to them", async () => {
+  const opened = await openSingle({}, at(2));
+  await fill(opened);
+  const { disk, replica } = opened;
+  const { storage } = opened.node.status().active;
+  disk.makeDirectory("/data/snapshot/transfer");
+  await replica.store.linkFiles("/data/snapshot/transfer");
+  await opened.node.keys.raiseLevel(fresh(), 3);
+  await pause(10_000);
+  expect(structureOn(disk)).toContain("expiry times");
+  expect(oldKeys(opened)).toEqual([storage]);
+  using started = vi.spyOn(replica.rewrites, "start");
+  await pause(3000);
+  expect(started).not.toHaveBeenCalled();
+  removeFolder(disk, "/data/snapshot/transfer");
+  expect(oldKeys(opened)).toBeUndefined();
+  expect(structureOn(disk)).toEqual([]);
 });
 
 test("rewrap: a new KEK can rebuild the keyring file, and a removed one is gone", async () => {

@@ -11,7 +11,7 @@ import type { RewriteJobs } from "./rewrites.ts";
 
 export interface FormatSource {
   readonly control: ControlState;
-  readonly store: Pick<SegmentStore, "segments">;
+  readonly store: Pick<SegmentStore, "oldFormatKeyIds">;
   readonly rewrites: Pick<RewriteJobs, "info">;
   /** Null on a single node. */
   readonly cluster: object | null;
@@ -34,9 +34,7 @@ export function opaqueSince({ featureLevel, history }: ControlState): number {
 export function oldFormatKeys({ control, store, rewrites, cluster }: FormatSource): KeyRow[] {
   const since = opaqueSince(control);
   if (since === Number.POSITIVE_INFINITY) return [];
-  const inSegments = new Set<number>();
-  for (const { header } of store.segments.values())
-    if (!header.opaque) inSegments.add(header.keyId);
+  const inSegments = store.oldFormatKeyIds();
   const keys = [...control.keys.values()];
   const isOld = ({ activated }: KeyRow): boolean => activated > 0 && activated < since;
   // Rewriting a log key deletes all local log files. A leader truncates a shared log anyway.

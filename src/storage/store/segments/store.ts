@@ -87,6 +87,8 @@ export class SegmentStore implements Store {
   private readonly runs: RunPool;
   /** Streams of the runs that are written while they are being filled. */
   private readonly streams = new Map<SegmentRun, StreamedRun>();
+  /** For each directory of `linkFiles`, the keys of its segments that are not opaque. */
+  private readonly links = new Map<string, readonly number[]>();
   private recovered: Recovered | null;
   private queue: Promise<unknown> = Promise.resolve();
   private sweeping: Promise<void> | null = null;
@@ -432,9 +434,31 @@ export class SegmentStore implements Store {
    */
   linkFiles(directory: string): Promise<Commit> {
     return this.inTurn(async () => {
-      await this.flusher.closeAll(() => linkStoreFiles(this.options, this.storeState, directory));
+      await this.flusher.closeAll(() => {
+        this.forgetRemovedLinks();
+        this.links.set(directory, this.ownOldFormatKeys());
+        return linkStoreFiles(this.options, this.storeState, directory);
+      });
       return this.durable;
     });
+  }
+
+  /** The keys of the segments that are not opaque, including those that only links still keep. */
+  oldFormatKeyIds(): Set<number> {
+    this.forgetRemovedLinks();
+    return new Set([this.ownOldFormatKeys(), ...this.links.values()].flat());
+  }
+
+  private ownOldFormatKeys(): number[] {
+    const ids = new Set<number>();
+    for (const { header } of this.segments.values()) if (!header.opaque) ids.add(header.keyId);
+    return [...ids];
+  }
+
+  private forgetRemovedLinks(): void {
+    for (const [directory, ids] of this.links)
+      if (ids.length === 0 || this.options.disk.status(directory) === null)
+        this.links.delete(directory);
   }
 
   /** Resolves when no file is being deleted in the background. */
