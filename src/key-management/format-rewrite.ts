@@ -17,6 +17,8 @@ const backupLagMsMax = 5000;
 
 /** Deleting the log would leave a gap in a backup that is failing, slow or catching up. */
 function mayDeleteLog(replica: Replica): boolean {
+  // A shared log is truncated once all nodes have it. Before that, one would need a snapshot.
+  if (replica.cluster !== null) return false;
   const backup = replica.backup?.status();
   if (backup === undefined) return true;
   if (uploadProblem(replica) !== null) return false;

@@ -177,6 +177,23 @@ test("upgrade: old segments are reported while a transfer keeps links to them", 
   expect(structureOn(disk)).toEqual([]);
 });
 
+test("upgrade: unpadded entries are reported while the shared log keeps them", async () => {
+  const cluster = new TestCluster();
+  const nodes = [await cluster.open("a", {}, at(2))];
+  onTestFinished(() => closeAll(nodes));
+  const [{ node }] = nodes;
+  cluster.group.truncates = false;
+  await fill(nodes[0]);
+  const { log } = node.status().active;
+  const { appliedIndex } = await node.keys.raiseLevel(fresh(), 3);
+  await pause(10_000);
+  expect(replicaOf(nodes[0]).log.first).toBeLessThan(appliedIndex - 1);
+  expect(oldKeys(nodes[0])).toEqual([log]);
+  cluster.group.truncates = true;
+  await node.keys.startRewrite(fresh(), log, 0);
+  expect(oldKeys(nodes[0])).toBeUndefined();
+});
+
 test("rewrap: a new KEK can rebuild the keyring file, and a removed one is gone", async () => {
   const first = await openSingle({ keks: ["test:a"] });
   const node = await openSingle({}, {}, killed(first));

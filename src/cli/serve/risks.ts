@@ -215,7 +215,7 @@ function levelRisks({ featureLevel, keyring, clients, oldFormatKeys }: RiskFacts
       what: `files from before the upgrade still ${shown}`,
       todo:
         `wait until the old keys (${oldFormatKeys.join(", ")}) have been rotated and rewritten, ` +
-        "and resume a rewrite that was stopped (docs/operations/upgrade.md)",
+        "and start any node or rewrite that was stopped (docs/operations/upgrade.md)",
     },
     missing.length > 0 && {
       name: "old-feature-level",

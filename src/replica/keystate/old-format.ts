@@ -14,7 +14,7 @@ export interface FormatSource {
   readonly store: Pick<SegmentStore, "oldFormatKeyIds">;
   readonly rewrites: Pick<RewriteJobs, "info">;
   /** Null on a single node. */
-  readonly cluster: object | null;
+  readonly cluster: { readonly first: number } | null;
 }
 
 const raiseDetail = `level ${levelOf("opaque-store")}`;
@@ -37,7 +37,7 @@ export function oldFormatKeys({ control, store, rewrites, cluster }: FormatSourc
   const inSegments = store.oldFormatKeyIds();
   const keys = [...control.keys.values()];
   const isOld = ({ activated }: KeyRow): boolean => activated > 0 && activated < since;
-  // Rewriting a log key deletes all local log files. A leader truncates a shared log anyway.
+  // Rewriting a log key deletes the whole log, so the last one stands for all.
   const lastLogKey = keys.findLast((key) => key.purpose === "log" && isOld(key));
   return keys.filter((key) => {
     if (inSegments.has(key.id)) return true;
@@ -46,6 +46,7 @@ export function oldFormatKeys({ control, store, rewrites, cluster }: FormatSourc
     const rewrite = rewrites.info(key.id)?.state;
     // A rewrite ends only when the files have been deleted.
     if (key.purpose === "storage") return rewrite === "running";
-    return key === lastLogKey && cluster === null && rewrite !== "done";
+    if (key !== lastLogKey) return false;
+    return cluster === null ? rewrite !== "done" : cluster.first < since;
   });
 }
