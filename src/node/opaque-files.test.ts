@@ -7,7 +7,7 @@ import { thisBuild } from "../base/feature-level.ts";
 import { removeFolder } from "../cluster/snapshot/send.ts";
 import { closeAll, inStep, leaderOf, TestCluster } from "../cluster/testing/nodes.ts";
 import { certified, erase } from "../key-management/testing/erasing.ts";
-import { type KeyNode, openSingle } from "../key-management/testing/group.ts";
+import { type KeyNode, openSingle, rewriteAll } from "../key-management/testing/group.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../platform/testing/memory-objects.ts";
 import { pause, until } from "../platform/testing/wait.ts";
@@ -192,6 +192,35 @@ test("upgrade: unpadded entries are reported while the shared log keeps them", a
   cluster.group.truncates = true;
   await node.keys.startRewrite(fresh(), log, 0);
   expect(oldKeys(nodes[0])).toBeUndefined();
+});
+
+test.each([1, 2, 3])("upgrade: it can come after step %i of a migration", async (step) => {
+  const first = await openSingle({ encryption: "off", keks: [] }, at(2));
+  await fill(first);
+  const node = await openSingle({ encryption: "migrate" }, {}, killed(first));
+  const steps = [
+    () => node.keys.bootstrap(fresh()),
+    () => node.keys.enableStorage(fresh()),
+    () => rewriteAll(node, 0).then(() => node.keys.enableLog(fresh())),
+  ];
+  for (const run of steps.toSpliced(step, 0, () => node.keys.raiseLevel(fresh(), 3))) {
+    await run();
+    await pause(5000);
+  }
+  expect([oldKeys(node), node.alarms, structureOn(node.disk)]).toEqual([undefined, [], []]);
+  expect(await node.run("get", "answer:1")).toContain("yes");
+});
+
+test("restore: the manifest keeps no key that a replaced KEK has wrapped", async () => {
+  const rig = new BackupRig(new MemoryObjects());
+  rig.keks = ["test:a", "test:b"];
+  const opened = await rig.open(new MemoryDisk());
+  await fill(opened);
+  await shipped(opened);
+  await opened.node.close();
+  rig.keks = ["test:b"];
+  const copies = [...wrappedKeysOfStore(await rig.restore(), "/data/store").values()].flat();
+  expect(new Set(copies.map(({ kekId }) => kekId)).size).toBe(1);
 });
 
 test("rewrap: a new KEK can rebuild the keyring file, and a removed one is gone", async () => {
