@@ -37,7 +37,7 @@ async function inTurns(
   // Per load: the requests per second of each turn, by server name.
   const turns = chosen.map(() => new Map<string, number[]>());
   for (let round = 0; round < rounds; round++) {
-    const { ours, redis, others, close } = await makeServers(beside);
+    const { ours, redis, others, close } = await makeServers(beside, undefined, options.cacheBytes);
     try {
       const servers = [ours, redis, ...others];
       const shift = round % servers.length;

@@ -322,16 +322,18 @@ interface Servers {
 export async function makeServers(
   checkouts: readonly string[] = [],
   redisProgram = "redis-server",
+  cacheBytes?: string,
 ): Promise<Servers> {
   const folder = mkdtempSync(join(tmpdir(), "strongroom-bench-"));
-  const ours = await makeOurs("strongroom", folder, root);
+  const flags = flagsOf({ fsync: "always", cacheBytes });
+  const ours = await makeOurs("strongroom", folder, root, flags);
   const redis = await makeRedis("redis", folder, "always", redisProgram);
   const everysec = await makeRedis("everysec", folder, "everysec", redisProgram);
   const others: Server[] = [];
   for (const [n, checkout] of checkouts.entries()) {
     const own = join(folder, String(n));
     mkdirSync(own, { mode: 0o700 });
-    others.push(await makeOurs(checkout, own, checkout));
+    others.push(await makeOurs(checkout, own, checkout, flags));
   }
   const close = () => closeAll([ours, redis, everysec, ...others], folder);
   return { ours, redis, everysec, others, close };
