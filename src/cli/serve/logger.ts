@@ -23,7 +23,7 @@ export function openLogger(level: string, fd = 2): Logger {
   return pino(options, isatty(fd) ? { write: (line) => void lines.write(asText(line)) } : lines);
 }
 
-/** By pino's numbers of the levels. */
+/** The prefix for each of pino's numeric levels. */
 const prefixes: Readonly<Record<number, string>> = {
   40: "warning: ",
   50: "error: ",

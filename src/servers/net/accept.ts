@@ -85,7 +85,7 @@ export class Acceptor {
   private readonly server: RedisServer;
   private readonly shared: Shared | null;
   private readonly own = new WeakSet<Transport>();
-  /** Of TLS clients. Parsing is costly, so it waits until the certificate is needed. */
+  /** The certificates of TLS clients, which are parsed on demand because that is costly. */
   private readonly certificates = new WeakMap<Transport, () => X509Certificate | null>();
 
   /** @param sockets - If null, all connections use Node's sockets. */

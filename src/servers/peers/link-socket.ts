@@ -26,7 +26,7 @@ export class LinkSocket {
   readonly identity: string;
   /** Names this connection. Only its two ends know it. */
   readonly name: Buffer;
-  /** Sent and received. */
+  /** The total number of bytes sent and received. */
   bytes = 0;
   /** The link increments it, and received bytes reset it. */
   silentChecks = 0;

@@ -32,7 +32,7 @@ const secureContext = createSecureContext();
 
 export class Rig {
   listening!: Listening;
-  /** Of a server with a TLS port. */
+  /** Set only if the server has a TLS port. */
   certificates!: PortCertificates;
   readonly sockets: Socket[] = [];
   /** The TCP socket below each TLS client. */
