@@ -52,12 +52,15 @@ export class StrongroomError extends Error {
   readonly code: ErrorCode;
   /** The message without the code: the detail that was given, or else the code's meaning. */
   readonly detail: string;
+  readonly #todo: string | undefined;
 
-  constructor(code: ErrorCode, detail = "", options?: ErrorOptions) {
+  /** @param options - Its `todo` replaces the table's advice, within this process. */
+  constructor(code: ErrorCode, detail = "", options?: ErrorOptions & { readonly todo?: string }) {
     const text = detail === "" ? errorTable[code].what : detail;
     super(`[${code}] ${text}`, options);
     this.code = code;
     this.detail = text;
+    this.#todo = options?.todo;
   }
 
   get retryable(): boolean {
@@ -70,7 +73,7 @@ export class StrongroomError extends Error {
     // An error from another node has that node's id in front of its text.
     const detail = this.detail.replace(`: ${row.what}`, "");
     const what = detail === row.what ? row.what : `${row.what} (${detail})`;
-    return `[${this.code}] ${what}; ${row.kept}; ${row.todo}`;
+    return `[${this.code}] ${what}; ${row.kept}; ${this.#todo ?? row.todo}`;
   }
 }
 

@@ -262,6 +262,14 @@ const parts: Parts<StrongroomNode & ServedNode> = {
     const stopping = (): boolean => stop.reason !== null;
     return convertDirectory(how, nodeOptions(settings), { alarm, stopping });
   },
+  inspectStore: async (settings, environment) => {
+    const { inspectStore } = await import("../node/inspect-store.ts");
+    return inspectStore(nodeOptions(settings), environment);
+  },
+  onStart: () => {
+    serves = true;
+    stop.catchSignals();
+  },
   withHome: async (...all) => (await import("./cluster.ts")).withHome(...all),
   closeLogs: async (settings, group) => (await import("./cluster.ts")).closeLogs(settings, group),
   lockDirectory: (dataDir, disk) => lockForReading(disk, dataDir),
@@ -284,7 +292,7 @@ function version(): string {
 // Without a listener, this signal opens Node's debugger to every user of the machine.
 // scripts/run.sh disables it with a flag, but an installed package may run without that flag.
 process.on("SIGUSR1", () => {});
-const serves = startsNode(process.argv.slice(2));
+let serves = startsNode(process.argv.slice(2));
 let hasFinished = false;
 // A node can do without its banner, as its output may be a file on a full disk. Other commands fail
 // if they cannot print, unless a reader like `head` leaves after they have finished.

@@ -63,6 +63,7 @@ const parts: Parts<ServedNode> = {
     events.push(`verify ${keks.join()}`);
     return verified;
   },
+  inspectStore: () => Promise.reject(new Error("not used")),
   convertDirectory: () => Promise.reject(new Error("not used")),
   withHome: () => Promise.reject(new Error("not used")),
   closeLogs: () => Promise.reject(new Error("not used")),
@@ -468,4 +469,16 @@ test("crash: an unexpected error ends with 70 and without its text", async () =>
   expect(ended).toBe(70);
   expect(err.join()).toMatch(/SyntaxError/);
   expect(err.join()).not.toMatch(/customer/);
+});
+
+test.each([
+  ["--lost none --nodes 3", "'--nodes <n>' cannot be used with option '--lost <nodes>'"],
+  ["--lost none --url http://a", "'--url <url>' cannot be used with option '--lost <nodes>'"],
+  ["--nodes 3 --yes", "'--nodes <n>' cannot be used with option '--yes'"],
+  ["--from a --setup-only", "'--setup-only' needs --lost"],
+  ["--nodes 3 --backup elsewhere", "'--backup' needs --lost"],
+  ["--nodes 3 --save 60 1", "'--save' needs --lost"],
+])("recover: %s is refused, because one flag would have no effect", async (line, reason) => {
+  expect(await strongroom("cluster", "recover", ...line.split(" "))).toBe(2);
+  expect(err.join()).toContain(reason);
 });

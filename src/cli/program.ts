@@ -30,18 +30,17 @@ import { addHealth } from "./health.ts";
 import { addImport } from "./import/command.ts";
 import { makeKeyFile } from "./key-file.ts";
 import { addKeys } from "./keys/commands.ts";
+import type { Start } from "./machine/request.ts";
 import { addAccessKeys } from "./queues/access-keys.ts";
 import { addQueues } from "./queues/queues.ts";
 import {
   addInit,
   addJoin,
-  addRecoverLost,
   addServe,
   runNode,
-  type Start,
   type StartDeps,
   type StartParts,
-  startsNode,
+  takesRedisFlags,
 } from "./serve/commands.ts";
 import { loggableFields } from "./serve/logger.ts";
 import type { ServedNode } from "./serve/serve.ts";
@@ -190,12 +189,8 @@ Examples:
   $ strongroom verify --data-dir copy --kek file:$HOME/strongroom.kek
   $ strongroom verify --data-dir rooms --scan alice@example.org "account number"`;
 
-/** All commands with their options and help texts. @param serves - See `startsNode`. */
-export function build<Node extends ServedNode>(
-  on: Invocation<Node>,
-  end: Run,
-  serves = false,
-): Command {
+/** All commands with their options and help texts. */
+export function build<Node extends ServedNode>(on: Invocation<Node>, end: Run): Command {
   const program = new Command("strongroom")
     .description("A Redis-compatible database that encrypts everything it stores.")
     .version(on.version)
@@ -241,8 +236,7 @@ export function build<Node extends ServedNode>(
   addJoinToken(cluster, on.context);
   addJoin(cluster, on.context, start);
   addRemoveGroup(cluster, on.context, on.parts);
-  if (serves) addRecoverLost(cluster, start);
-  else addRecover(cluster, on);
+  addRecover(cluster, on, start);
   addStoppedCommands(cluster, on.context, on.parts);
   addVersion(program, on.context, on.version);
   arrangeCommands(program);
@@ -267,13 +261,14 @@ export async function run<Node extends ServedNode>(
   on: Invocation<Node>,
 ): Promise<number> {
   let status = 0;
-  const serves = startsNode(argv);
   try {
-    const { lines, rest } = serves ? takeRedisFlags(argv) : { lines: [], rest: argv };
+    const { lines, rest } = takesRedisFlags(argv)
+      ? takeRedisFlags(argv)
+      : { lines: [], rest: argv };
     const end: Run = (ended) => {
       status = ended;
     };
-    const program = build({ ...on, redisFlags: lines }, end, serves);
+    const program = build({ ...on, redisFlags: lines }, end);
     const unknown = unknownCommand(program, argv[argv[0] === "help" ? 1 : 0] ?? "");
     if (unknown !== null) {
       for (const line of unknown) on.context.err(line);

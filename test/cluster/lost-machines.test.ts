@@ -24,7 +24,7 @@ import { atMember, statusOf } from "../../src/storage/log/etcd/client/maintenanc
 import { MessageWriter } from "../../src/storage/log/etcd/client/protobuf.ts";
 import { method } from "../../src/storage/log/etcd/client/requests.ts";
 import { Machine } from "../support/machines.ts";
-import { untilReady } from "../support/program.ts";
+import { startProgram, untilReady } from "../support/program.ts";
 import { temporaryFolder } from "../support/server.ts";
 
 const timeout = 300_000;
@@ -217,4 +217,32 @@ test("recover: it does not finish if a lost machine has returned", { timeout }, 
   await survivor.start(...command).fails("RECOVERY_STILL_WRITING");
   await survivor.start("serve").fails("RECOVERY_UNFINISHED");
   expect(await lost.call("SET", "returned", "2")).toBe("OK");
+});
+
+test("recover: a newer backup is noticed before anything stops", { timeout }, async () => {
+  const backup = temporaryFolder();
+  const [lost, survivor] = [1, 2].map(() => new Machine({ ...shared, backup }));
+  for (const one of [lost, survivor]) one.environment.KEK = kek;
+  await lost.init().says();
+  await survivor.join(await lost.token()).says();
+  await survivor.kill();
+  await lost.call("SET", "only in the backup", "1");
+  await lost.stop();
+  const before = survivor.file;
+  await survivor.start("cluster", "recover", "--lost", lost.host, "--yes").fails("BACKUP_AHEAD");
+  expect(survivor.file).toEqual(before);
+
+  const [restore, init] = [...survivor.process.output.matchAll(/`strongroom (.*?)`/g)];
+  for (const folder of [survivor.dataDir, survivor.etcdDir]) renameSync(folder, `${folder}.old`);
+  const run = ([, line]: string[]) =>
+    startProgram(line.split(" "), { environment: survivor.environment });
+  expect(await run(restore).ended).toMatchObject({ status: 0 });
+  const running = run(init);
+  expect(await survivor.call("GET", "only in the backup")).toBe("1");
+
+  const unmounted = `--backup=${temporaryFolder()}`;
+  survivor.start("cluster", "recover", "--lost", "none", "--yes", unmounted);
+  await survivor.fails("RECOVERY_BACKUP_UNCHECKED");
+  expect(await survivor.call("SET", "still serving", "1")).toBe("OK");
+  await running.stop("SIGKILL");
 });

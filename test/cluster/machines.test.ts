@@ -134,7 +134,7 @@ test("remove: a learner leaves for good, but a voter cannot", { timeout }, async
   await learner.join(`--token-file=${tokenFile}`, "--setup-only").says("it has 2 of 3 machines");
   expect(await learner.process.ended).toMatchObject({ status: 0 });
   await a.call("SET", "beside a dead learner", "1");
-  expect((await a.run("cluster", "leave")).output).toContain("MACHINE_IS_VOTER");
+  expect((await a.run("cluster", "remove", a.host)).output).toContain("MACHINE_IS_VOTER");
   expect(await a.run("cluster", "remove", learner.host)).toMatchObject({ status: 0 });
   await learner.start("serve").fails("MACHINE_REMOVED");
   await learner.join(await a.token()).fails("MACHINE_REMOVED");

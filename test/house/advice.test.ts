@@ -4,23 +4,22 @@
 import type { Command } from "commander";
 import { expect, test } from "vitest";
 import { build, type Invocation } from "../../src/cli/program.ts";
-import { startsNode } from "../../src/cli/serve/commands.ts";
 import type { ServedNode } from "../../src/cli/serve/serve.ts";
 import { isTestFile, sourceFiles } from "./sources.ts";
 
 const on = { version: "", context: {}, parts: {} } as Invocation<ServedNode>;
-const programs = [false, true].map((serves) => build(on, () => {}, serves));
+const program = build(on, () => {});
 const commands = /(\b[Rr]un )?`(?:strongroom |(?=(?:cluster|keys|access-keys) ))([a-z][^`\n]*)`/g;
 /** What these commands check themselves, so that their definitions do not show it. */
 const needs: Readonly<Record<string, RegExp>> = {
-  recover: /--(nodes|from|lost)\b/,
+  recover: /--(nodes|from)\b|--lost \S+ --yes\b/,
   join: /join [^-].* --announce /,
 };
 
 /** @param isComplete - The line is meant to be run as it is, apart from its placeholders. */
 function problemOf(line: string, isComplete: boolean): string | null {
   const words = line.split(" ");
-  let command: Command | undefined = programs[Number(startsNode(words))];
+  let command: Command | undefined = program;
   while (command.commands.length > 0 && /^[a-z]/.test(words[0] ?? "")) {
     const name = words.shift();
     command = command.commands.find((one) => one.name() === name);
@@ -75,6 +74,7 @@ test.each([
   "cluster remove",
   "cluster remove NODE --force",
   "cluster recover --ignore-backup",
+  "cluster recover --lost MACHINES",
   "keys lockout",
   "keys rewrap --add",
 ])("advice: `%s` is found", (line) => {

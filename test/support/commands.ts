@@ -21,7 +21,7 @@ type Environment = Readonly<Record<string, string>>;
 
 const adminCommands = [
   /^(status|health|keys|rotate-dek|encryption|erase|upgrade|queues|access-keys) /,
-  /^cluster (status|doctor|slots|move|balance|token|failover|remove|leave) /,
+  /^cluster (status|doctor|slots|move|balance|token|failover|remove) /,
   /^cluster (recover|remove-group) (?!.*--(lost|old-home|home))/,
 ];
 /** A test that polls with a command would otherwise keep a core busy. */

@@ -112,13 +112,15 @@ export const machineErrors = {
       "move its data directory aside, and run `strongroom cluster join TOKEN --announce HOST` " +
       "with a current token and KEKs; if that cluster was only a copy or a stolen machine, " +
       "stop or block it, stop all machines, and run `strongroom cluster recover --lost OTHERS " +
-      "--ignore-backup` here",
+      "--yes --ignore-backup` here",
   },
   MACHINE_MEMBER_LOST: {
     retryable: false,
     what: "this machine can no longer act as the etcd member that the others know",
     kept: "its data directory is unchanged",
-    todo: `${rejoin}; if no majority is left, use \`strongroom cluster recover --lost\``,
+    todo:
+      `${rejoin}; if no majority is left, run ` +
+      "`strongroom cluster recover --lost OTHERS --yes`",
   },
   MEMBER_FILE_INVALID: {
     retryable: false,

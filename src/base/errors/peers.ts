@@ -297,7 +297,7 @@ export const peerErrors = {
   RECOVERY_BACKUP_AHEAD: {
     retryable: false,
     what: "the backup contains writes that are missing from the node that would continue the log",
-    kept: "every node keeps its data, the backup is unchanged, and the log stays closed",
+    kept: "every node keeps its data, the backup is unchanged, and writes are still refused",
     todo:
       "start a node that has them and repeat the command, discard them by adding " +
       "--ignore-backup, or run `strongroom backup restore` into a new directory and then " +
@@ -306,7 +306,7 @@ export const peerErrors = {
   RECOVERY_BACKUP_UNCHECKED: {
     retryable: false,
     what: "the backup cannot be read, and may have newer writes than the nodes",
-    kept: "every node keeps its data, and the log stays closed",
+    kept: "every node keeps its data, and writes are still refused",
     todo:
       "repair the destination and repeat the command, or skip the comparison by adding " +
       "--ignore-backup",
@@ -315,7 +315,7 @@ export const peerErrors = {
     retryable: true,
     what: "the recovery was interrupted",
     kept: "every node keeps its data, and the log may still be closed",
-    todo: "repeat `strongroom cluster recover`",
+    todo: "repeat the command",
   },
   DATA_DIR_OF_SINGLE_NODE: {
     retryable: false,

@@ -22,11 +22,15 @@ export function addPlaces(command: Command): Command {
     .option("--config <path>", "configuration file, as for `serve`");
 }
 
+export function addUrlFlags(command: Command): Command {
+  return command
+    .option("--url <url>", "URL of the node's admin port, such as http://127.0.0.1:6381")
+    .option("--token-file <path>", "with --url: file containing the admin token");
+}
+
 /** Adds the flags that select a node, and `--json`. */
 export function addTarget(command: Command): Command {
-  return addPlaces(command)
-    .option("--url <url>", "URL of the node's admin port, such as http://127.0.0.1:6381")
-    .option("--token-file <path>", "with --url: file containing the admin token")
+  return addUrlFlags(addPlaces(command))
     .option("--tls-ca <path>", "with an https --url: CA of the node's certificate")
     .option("--tls-cert <path>", "with an https --url: client certificate instead of a token")
     .option("--tls-key <path>", "with --tls-cert: its private key")

@@ -4,6 +4,7 @@
  * @module
  */
 import type { Command } from "commander";
+import { StrongroomError } from "../../base/errors.ts";
 import { change } from "../admin/call.ts";
 import { print } from "../admin/print.ts";
 import { addTarget, clientOf, type Options } from "../admin/target.ts";
@@ -71,38 +72,25 @@ export function addCluster(
   addFailover(cluster, context);
   addSyncUsers(cluster, context);
   addAssignSlots(cluster, context);
-  addDepartures(cluster, context);
+  addRemove(cluster, context);
   return cluster;
 }
 
-function addDepartures(cluster: Command, context: CliContext): void {
-  addTarget(cluster.command("leave"))
-    .summary("permanently stop a node")
-    .description(
-      "Stops the node as SIGTERM does. If it is the leader, it first finishes the writes in " +
-        "flight and hands over to another node. The cluster forgets the node. Delete its data " +
-        "directory afterwards.",
-    )
-    .option("--request-id <id>", "retry a request whose response was lost")
-    .addHelpText("after", "\nExample:\n  $ strongroom cluster leave --data-dir rooms")
-    .action(async (options: Options) => {
-      const client = await clientOf(context, options);
-      const done = await change(context, options, (requestId) =>
-        client.leaveCluster({ requestId }),
-      );
-      print(context, options, done, () => ["the node is stopping"]);
-    });
+function addRemove(cluster: Command, context: CliContext): void {
   addTarget(cluster.command("remove"))
-    .summary("permanently stop another node, or forget one that is not running")
+    .summary("permanently stop a node, or forget one that is not running")
     .description(
-      "Removes another node from the cluster, as if `cluster leave` were run there. Delete its " +
-        "data afterwards, because it may be encrypted under keys that are retired later. In a " +
+      "Removes a node from the cluster, which may be the one that receives the command. A " +
+        "running node stops as after SIGTERM, so a leader first hands over. Delete its data " +
+        "afterwards, because it may be encrypted under keys that are retired later. In a " +
         "cluster from `cluster init`, a machine that can vote must be down, and two others up.",
     )
     .argument("<node>", "id of the node, as in `cluster status`, or the address of a machine")
     .option("--request-id <id>", "retry a request whose response was lost")
     .addHelpText("after", "\nExample:\n  $ strongroom cluster remove node-62927a06e686fbbe")
     .action(async (node: string, options: Options) => {
+      // To the admin API, an empty id means the node itself.
+      if (node === "") throw new StrongroomError("CONFIG_INVALID", "the node's id is empty");
       const found = (await allMembers(context, options)).find(({ nodeId }) => nodeId === node);
       const client = await clientOf(context, { ...options, group: found?.group });
       const done = await change(context, options, (requestId) =>

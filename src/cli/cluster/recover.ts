@@ -1,17 +1,21 @@
 /**
- * `strongroom cluster recover` drives a node through the recovery one step at a time and shows the
- * progress. The steps are in `cluster/recovery/recovery.ts`.
+ * `strongroom cluster recover`. With an external etcd, it drives a running node through the steps
+ * of `cluster/recovery/recovery.ts`, and shows the progress. With `--lost`, it starts the
+ * supervisor of a machine instead, which recovers its own etcd (`machine/recover.ts`).
  * @module
  */
 import { setTimeout as delay } from "node:timers/promises";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
 import { positionAt } from "../../control/positions.ts";
 import type { RecoveryNode, RecoveryProgress } from "../../replica/api/recovery-api.ts";
 import { print } from "../admin/print.ts";
-import { addTarget, clientOf, type Options } from "../admin/target.ts";
+import { addUrlFlags, clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
+import { addSettingFlags, givenFlags } from "../flags.ts";
+import type { Start } from "../machine/request.ts";
 import type { StopRequest } from "../serve/stop.ts";
+import type { FileEntry } from "../settings/file.ts";
 import { renderTable } from "../table.ts";
 import { addHomeFlags, closeNamedHome, type HomeParts, homeAccess } from "./home.ts";
 
@@ -19,6 +23,7 @@ interface RecoverDeps {
   readonly context: CliContext;
   readonly stop: StopRequest;
   readonly parts: HomeParts;
+  readonly redisFlags?: readonly FileEntry[];
 }
 
 const pauseMs = 250;
@@ -36,7 +41,10 @@ const states = {
 function nodesOf(options: Options): number {
   const { nodes = options.from === undefined ? "" : "1" } = options;
   if (/^[1-9]\d{0,2}$/.test(String(nodes))) return Number(nodes);
-  throw new StrongroomError("CONFIG_INVALID", "--nodes: pass the number of nodes that have data");
+  const advice =
+    "pass --nodes with the number of nodes that have data or, in a cluster from `cluster init`, " +
+    "--lost with the addresses of all other machines; see docs/operations/recovery.md";
+  throw new StrongroomError("CONFIG_INVALID", advice);
 }
 
 function positions({ nodes, logLast }: RecoveryProgress): string[] {
@@ -130,30 +138,37 @@ async function recover({ context, stop, parts }: RecoverDeps, options: Options):
   throw new StrongroomError("RECOVERY_INTERRUPTED", "the command was stopped");
 }
 
-export function addRecover(cluster: Command, deps: RecoverDeps): void {
-  const command = addTarget(cluster.command("recover"))
-    .summary("continue with the newest data after etcd was lost or restored")
-    .description(
-      "Closes the log of the node's group, waits 33 seconds, compares the nodes' data, and " +
-        "continues the log from the node with the newest data. It does nothing if the log is " +
-        "intact, and is safe to repeat. With several groups, run it against one node in each.",
-    )
-    .option(
-      "--lost <nodes>",
-      "for a cluster from `cluster init` that has lost its majority; see --lost none --help",
-    )
+/** The settings that also say how to reach a running node. */
+const targetSettings = ["data-dir", "state-dir", "tls-ca", "tls-cert", "tls-key"];
+
+const description =
+  "Continues a cluster with its newest data after etcd has lost its majority. It compares that " +
+  "data with the backup, takes about a minute, and is safe to repeat.\n\n" +
+  "In a cluster from `cluster init`, run it with --lost on the surviving machine, and pass the " +
+  "same settings as to `serve`. It stops the running node, keeps all writes that this machine " +
+  "has, starts a new etcd, and prints the token for two new machines.\n\n" +
+  "With an external etcd, run it with --nodes against one running node of each group. It closes " +
+  "the log, compares the nodes' data, and continues from the newest. It does nothing if the log " +
+  "is intact.";
+
+const examples = `
+Examples:
+  $ strongroom cluster recover --lost 10.0.0.2,10.0.0.3 --yes --config strongroom.conf
+  $ strongroom cluster recover --nodes 3 --data-dir rooms`;
+
+/** @returns the flags that `add` has added, which the help lists under the heading. */
+function inGroup(command: Command, heading: string, add: () => void): Option[] {
+  const before = command.options.length;
+  command.optionsGroup(heading);
+  add();
+  return command.options.slice(before);
+}
+
+function addExternalFlags(command: Command): void {
+  command
     .option(
       "--nodes <n>",
       "number of nodes in the group that have data; the command waits for all of them",
-    )
-    .option(
-      "--from <node>",
-      "continue with this node's data, even if the log is intact or other nodes are ahead; " +
-        "their additional writes are lost",
-    )
-    .option(
-      "--ignore-backup",
-      "continue even if the backup has newer writes than the nodes or cannot be read",
     )
     .option(
       "--replace-group",
@@ -164,7 +179,42 @@ export function addRecover(cluster: Command, deps: RecoverDeps): void {
       "continue with data from before a slot migration, without the keys of the migrated slots",
     )
     .option("--cancel-move", "reopen the log that --old-home has closed, after a failed move");
-  addHomeFlags(command, "old-home", "the etcd from which the group has moved; its log is closed")
-    .addHelpText("after", "\nExample:\n  $ strongroom cluster recover --nodes 3 --data-dir rooms")
-    .action((options: Options) => recover(deps, options));
+  addHomeFlags(command, "old-home", "the etcd from which the group has moved; its log is closed");
+  addUrlFlags(command).option("--json", "print JSON");
+}
+
+export function addRecover(cluster: Command, deps: RecoverDeps, start: Start): void {
+  const command = cluster
+    .command("recover")
+    .summary("continue with the newest data after machines or etcd were lost")
+    .description(description)
+    .option("--config <path>", "configuration file, as for `serve`")
+    .option(
+      "--from <node>",
+      "continue with this node's data, even if the log is intact or others are ahead; their " +
+        "additional writes are lost",
+    )
+    .option("--ignore-backup", "continue even if the backup has newer writes or cannot be read")
+    .helpOption("-h, --help", "show this text")
+    .addHelpText("after", examples);
+  addSettingFlags(command, (name) => targetSettings.includes(name));
+  const ofMachines = inGroup(command, "For a cluster from `cluster init`:", () =>
+    command
+      .option("--lost <nodes>", "the ids or addresses of all other machines, with commas, or none")
+      .option("--yes", "confirm that those machines are wiped or stay off")
+      .option("--setup-only", "exit when done, so that a service manager can run `serve`")
+      .addOption(new Option("--default-key-file").hideHelp()),
+  );
+  const ofExternal = inGroup(command, "For an external etcd:", () => addExternalFlags(command));
+  for (const option of ofExternal) option.conflicts(ofMachines.map((one) => one.attributeName()));
+  command.action((options: Options) => {
+    if (options.lost !== undefined) return start("recover", options);
+    const [needless] = [
+      ...ofMachines.filter((one) => one.attributeName() in options).map((one) => one.name()),
+      ...Object.keys(givenFlags(options)).filter((name) => !targetSettings.includes(name)),
+      ...(deps.redisFlags ?? []).map(({ name }) => name),
+    ];
+    if (needless !== undefined) command.error(`error: option '--${needless}' needs --lost`);
+    return recover(deps, options);
+  });
 }

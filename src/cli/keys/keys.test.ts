@@ -36,6 +36,7 @@ const parts: Parts<ServedNode> = {
   lockDirectory: unused,
   untrustedDisk: unused,
   convertDirectory: unused,
+  inspectStore: unused,
   closeLogs: unused,
   withHome: unused,
 };

@@ -149,10 +149,14 @@ export class Host {
       throw new StrongroomError("MACHINE_ADDRESS_FOREIGN", `${address}: ${failure}`);
   }
 
+  get kekSpecs(): readonly string[] {
+    const { context, settings, request } = this;
+    return request.options.defaultKeyFile ? keksOf(context, settings) : settings.kek;
+  }
+
   /** Opens the KEKs for `work`, and waits for a key service as a node does. @throws KEK_*. */
   withKeks<T>(work: (set: KekSet) => Promise<T>): Promise<T> {
-    const { context, settings, request, signal } = this;
-    const specs = request.options.defaultKeyFile ? keksOf(context, settings) : settings.kek;
+    const { context, settings, request, signal, kekSpecs: specs } = this;
     const progress = { text: "waiting for a key service" };
     const alarm: Alarm = (event, _error, detail) => {
       progress.text = detail ?? progress.text;
@@ -184,6 +188,10 @@ export class Host {
   private use(file: MemberFile, secret: Buffer): void {
     if (this.opened?.secret !== secret) this.opened?.secret.fill(0);
     this.opened = { file, secret };
+  }
+
+  get isOpen(): boolean {
+    return this.opened !== null;
   }
 
   get file(): MemberFile {

@@ -10,7 +10,9 @@ import { hasOwnLog } from "../../node/directory-kind.ts";
 import { pathError } from "../../platform/disk/path-errors.ts";
 import type { CliContext } from "../context.ts";
 import type { StopRequest } from "../serve/stop.ts";
+import type { BackupCheckParts } from "./backup-checks.ts";
 import { findEtcd } from "./etcd-process.ts";
+import { withCommands } from "./hints.ts";
 import { Host } from "./host.ts";
 import { beginInit, undoInit, withJoinAdvice } from "./init.ts";
 import { beginJoin } from "./join.ts";
@@ -21,14 +23,14 @@ import { MachineRun, retirementOf } from "./run.ts";
 interface MachineDeps {
   readonly context: CliContext;
   readonly stop: StopRequest;
-  readonly parts: { readonly onHangup?: (reload: () => void) => void };
+  readonly parts: BackupCheckParts & { readonly onHangup?: (reload: () => void) => void };
 }
 
-async function prepare(host: Host, program: string): Promise<void> {
+async function prepare(host: Host, program: string, parts: BackupCheckParts): Promise<void> {
   const { command, token } = host.request;
   const decoded = token === undefined ? null : decodeToken(token);
   host.tls.open(host.context.random);
-  if (command === "recover") return recoverMachine(host, program);
+  if (command === "recover") return recoverMachine(host, program, parts);
   await host.claim();
   await host.holdPorts();
   await host.requireOwnAddress();
@@ -65,7 +67,7 @@ export async function superviseMachine(
   void stop.requested.then(() => host.stop());
   try {
     const program = findEtcd(host);
-    await prepare(host, program);
+    await prepare(host, program, parts);
     requireStartable(host);
     const run = new MachineRun(host, program);
     parts.onHangup?.(() => run.node.running?.child.kill("SIGHUP"));
@@ -83,7 +85,7 @@ export async function superviseMachine(
     }
     // The node has reported this. A service manager must restart it, so that it awaits the KEK.
     if (isStrongroomError(error, "KEK_REVOKED")) return 1;
-    throw pathError(error, etcdDir);
+    throw pathError(host.isOpen ? withCommands(host, error) : error, etcdDir);
   } finally {
     host.close();
   }

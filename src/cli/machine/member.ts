@@ -22,6 +22,7 @@ import { MemberList } from "../../storage/log/etcd/members/member-list.ts";
 import type { JoinStep, ListedMember } from "../../storage/log/etcd/members/plan.ts";
 import { EtcdConnections } from "./etcd-connections.ts";
 import { type EtcdFlags, initialCluster } from "./etcd-process.ts";
+import { recoverCommand } from "./hints.ts";
 import type { Host } from "./host.ts";
 import { withWaitingPorts } from "./waiting-ports.ts";
 
@@ -80,8 +81,8 @@ export class Member {
   async awaitMajority(): Promise<void> {
     const { host } = this;
     const text =
-      `waiting for a majority of the machines ${host.file.voters.join(", ")}; start them, or run ` +
-      "`strongroom cluster recover --lost` if all others are permanently gone";
+      `waiting for a majority of the machines ${host.file.voters.join(", ")}; start them, or, if ` +
+      `all others are permanently gone, run ${recoverCommand(host)}`;
     const listing = this.persist(() => this.listed());
     await withWaitingPorts(host, { text }, abortable(listing, this.signal));
   }

@@ -2,7 +2,7 @@
  * `cluster recover --lost` continues the cluster on one survivor. It first moves the writes that
  * only its etcd member has into the node's store, and then starts a new etcd with a new authority.
  * Hazard: the lost machines would form a quorum of their own, so none of them may be running.
- * See docs/operations/machines.md.
+ * See docs/operations/recovery.md.
  * @module
  */
 import { spawnSync } from "node:child_process";
@@ -17,7 +17,7 @@ import { refuseOwnLog, requireData } from "../../node/directory-kind.ts";
 import { askPort, probePort } from "../../platform/net/port-probe.ts";
 import type { MemberFile } from "../../replica/api/machine-api.ts";
 import { confirmed } from "../admin/call.ts";
-import { requireSilentBackup } from "./backup-silence.ts";
+import { type BackupCheckParts, requireCurrentData, requireSilentBackup } from "./backup-checks.ts";
 import { panics } from "./etcd-process.ts";
 import type { Host } from "./host.ts";
 import { inspectData, keksOfData, newAuthority } from "./init.ts";
@@ -59,7 +59,13 @@ export async function requireLost(host: Host, lost: string): Promise<void> {
 const isRepeated = (file: MemberFile, lost: string): boolean =>
   file.state === "renew" || (file.lost === lost && lost !== "none" && othersIn(file).length === 0);
 
-async function check(host: Host, program: string, lost: string): Promise<void> {
+/** Changes nothing, and leaves a running node alone. */
+async function check(
+  host: Host,
+  program: string,
+  lost: string,
+  parts: BackupCheckParts,
+): Promise<void> {
   const file = await host.open();
   if (file === null) {
     const advice = "without it, run `cluster detach` and `cluster init` on the newest data";
@@ -75,8 +81,11 @@ async function check(host: Host, program: string, lost: string): Promise<void> {
     throw new StrongroomError("ETCD_PROGRAM_MISSING", `${program} lacks the command \`salvage\``);
   if (!isRepeated(file, lost)) await requireLost(host, lost);
   confirmed(host.request.options, warning);
-  const hasOtherVoters = file.voters.some((one) => one !== file.address);
-  if (!isRepeated(file, lost) && hasOtherVoters) await requireSilentBackup(host);
+  if (isRepeated(file, lost)) return;
+  if (file.voters.some((one) => one !== file.address)) await requireSilentBackup(host);
+  // An interrupted salvage may have put entries into the backup that are only in its copy of etcd.
+  if (file.state !== "salvage" && host.request.options.ignoreBackup !== true)
+    await requireCurrentData(host, parts);
 }
 
 /** Lets the node recover the log and stop, without admitting clients. */
@@ -113,9 +122,13 @@ async function keksInUse(host: Host, keks: readonly Kek[]): Promise<Kek[]> {
 }
 
 /** Leaves the member file open. @throws RECOVERY_*, CONFIRMATION_MISSING, and startup errors. */
-export async function recoverMachine(host: Host, program: string): Promise<void> {
+export async function recoverMachine(
+  host: Host,
+  program: string,
+  parts: BackupCheckParts,
+): Promise<void> {
   const lost = String(host.request.options.lost);
-  await check(host, program, lost);
+  await check(host, program, lost, parts);
   await host.claim(!isRepeated(host.file, lost));
   await host.holdPorts();
   await host.requireOwnAddress();

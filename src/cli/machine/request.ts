@@ -30,6 +30,13 @@ export interface MachineRequest {
   readonly environment: CliContext["environment"];
 }
 
+/** Runs such a command until the node stops. */
+export type Start = (
+  command: MachineRequest["command"],
+  options: Options,
+  token?: string,
+) => Promise<void>;
+
 export interface MachineSettings {
   readonly settings: Settings;
   /** For `settingsOf`. */

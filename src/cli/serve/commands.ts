@@ -12,7 +12,8 @@ import { type Options, readText } from "../admin/target.ts";
 import { joinSettingsOf } from "../cluster/token.ts";
 import type { CliContext } from "../context.ts";
 import { addSettingFlags, sourcesHelp } from "../flags.ts";
-import type { MachineRequest } from "../machine/request.ts";
+import type { BackupCheckParts } from "../machine/backup-checks.ts";
+import type { Start } from "../machine/request.ts";
 import type { Supervised } from "../machine/supervised.ts";
 import { etcdDirOf } from "../settings/cluster.ts";
 import { checkEnvironment } from "../settings/environment.ts";
@@ -25,7 +26,9 @@ import { openLogger } from "./logger.ts";
 import { type ServedNode, type ServeParts, serve } from "./serve.ts";
 import type { StopRequest } from "./stop.ts";
 
-export interface StartParts<Node extends ServedNode> extends ServeParts<Node> {
+export interface StartParts<Node extends ServedNode> extends ServeParts<Node>, BackupCheckParts {
+  /** Called once it is certain that this process runs a node or its supervisor. */
+  readonly onStart?: () => void;
   /** Called before `openNode` if a supervisor has started this process. */
   readonly onSupervised?: (supervised: Supervised) => void;
 }
@@ -39,18 +42,14 @@ export interface StartDeps<Node extends ServedNode> {
   readonly redisFlags?: readonly FileEntry[];
 }
 
-/** Runs one of these commands until the node stops. */
-export type Start = (
-  command: MachineRequest["command"],
-  options: Options,
-  token?: string,
-) => Promise<void>;
+/** True for the commands that always start a node. */
+export function startsNode([command, subcommand]: readonly string[]): boolean {
+  return command === "cluster" ? ["init", "join"].includes(subcommand) : command === "serve";
+}
 
-/** True if the arguments are those of one of these commands. */
-export function startsNode([command, subcommand, ...rest]: readonly string[]): boolean {
-  if (command !== "cluster") return command === "serve";
-  if (subcommand === "recover") return rest.some((word) => /^--lost(=|$)/.test(word));
-  return subcommand === "init" || subcommand === "join";
+/** True for the commands that accept the flags of `redis-server`. */
+export function takesRedisFlags(argv: readonly string[]): boolean {
+  return startsNode(argv) || (argv[0] === "cluster" && argv[1] === "recover");
 }
 
 /** @returns the exit status. */
@@ -59,6 +58,7 @@ export async function runNode<Node extends ServedNode>(
   ...[command, options, token]: Parameters<Start>
 ): Promise<number> {
   const { context, parts, stop, version, redisFlags } = on;
+  parts.onStart?.();
   const run = (settings: Settings, reread: () => Settings, { defaultKeyFile }: Options) => {
     const request = { settings, reread, useDefaultKeyFile: defaultKeyFile === true, version };
     return serve(context, parts, request, stop, openLogger(settings["log-level"]));
@@ -186,21 +186,4 @@ export function addJoin(cluster: Command, context: CliContext, start: Start): vo
     const text = token ?? readText(context, String(options.tokenFile), "--token-file").trim();
     return start("join", options, text);
   });
-}
-
-/** Takes the place of the usual `cluster recover`, whose flags conflict with the settings. */
-export function addRecoverLost(cluster: Command, start: Start): void {
-  const command = cluster
-    .command("recover")
-    .description(
-      "Continues a cluster from `cluster init` on this machine, after the others were lost. " +
-        "It stops the running node, keeps all writes that this machine has, starts a new etcd, " +
-        "and prints a new token. Pass the same settings as to `serve`. It is safe to repeat.",
-    )
-    .option("--lost <nodes>", "the ids or addresses of all other machines, with commas, or none")
-    .option("--yes", "confirm that those machines are wiped or stay off")
-    .option("--from <node>", "this node's id: continue even if it cannot apply etcd's entries")
-    .option("--ignore-backup", "continue even if the backup has newer writes or cannot be read");
-  addSetupFlags(command, "recover --lost 10.0.0.2,10.0.0.3 --yes --config strongroom.conf");
-  command.action((options: Options) => start("recover", options));
 }

@@ -47,7 +47,8 @@ function lostMajority(machines: readonly Machine[]): string {
     return `${what}: start all machines, read their logs, and check the ports between them`;
   return (
     `${what} (no response from ${down.join(", ")}): start those machines, and check the network. ` +
-    `Only if they are permanently gone, run \`strongroom cluster recover --lost ${down.join()}\``
+    "Only if they are permanently gone, run " +
+    `\`strongroom cluster recover --lost ${down.join()} --yes\` with the settings of \`serve\``
   );
 }
 
@@ -80,7 +81,8 @@ export function machineProblems(
     const owner = machines.find(({ address }) => address.replace(/[^\w.]+/g, "-") === member);
     found.push(
       `machine ${owner?.address ?? member} has a corrupted copy of the log: stop all machines, ` +
-        "and run `strongroom cluster recover --lost` on another one (docs/operations/machines.md)",
+        "and run `strongroom cluster recover --lost OTHERS --yes` on another one, with the " +
+        "addresses of the other two (docs/operations/recovery.md)",
     );
   }
   return found;

@@ -1,0 +1,54 @@
+// Goal: the commands in a machine's errors can be run as they are, and contain no password.
+import { expect, test } from "vitest";
+import { type ErrorCode, StrongroomError } from "../../base/errors.ts";
+import { recoverCommand, withCommands } from "./hints.ts";
+import type { Host } from "./host.ts";
+
+function machine(request: object, file: object = {}): Host {
+  const members = { address: "c:1", voters: ["a:1", "c:1"], learners: ["b:1"] };
+  return {
+    request: { options: {}, environment: {}, ...request },
+    file: { state: "member", nodes: { "c:1": "node-c" }, ...members, ...file },
+    own: { flags: { announce: "c", peerPort: "1" }, settings: { "data-dir": "rooms" } },
+    etcdDir: "rooms-etcd",
+  } as unknown as Host;
+}
+
+const commandsIn = (code: ErrorCode, host: Host): string[] => {
+  const text = (withCommands(host, new StrongroomError(code)) as StrongroomError).explain();
+  return [...text.matchAll(/`strongroom (.*?)`/g)].map(([, line]) => line);
+};
+
+test("hints: the settings are repeated, quoted for the shell, and without passwords", () => {
+  const options = { kek: ["file:/a", "file:/b's"], requirepass: "secret", bind: ["*"] };
+  const redisFlags = [{ name: "user", words: ["app", ">secret"] }];
+  const line = recoverCommand(machine({ options, redisFlags }));
+  expect(line).toMatch(/^`strongroom cluster recover --lost a:1,b:1 --yes /);
+  expect(line).toContain("--kek file:/a --kek 'file:/b'\\''s'");
+  expect(line).toContain("--bind '*'");
+  expect(line).toMatch(/--requirepass PASSWORD .*--user VALUE`$/);
+  expect(line).not.toContain("secret");
+});
+
+test("hints: the service of the Debian package is run through its task", () => {
+  const options = { config: "/etc/strongroom/strongroom.conf" };
+  expect(recoverCommand(machine({ options, environment: { INVOCATION_ID: "1" } }))).toBe(
+    "`sudo strongroom-task cluster recover --lost a:1,b:1 --yes`",
+  );
+});
+
+test("hints: an unfinished recovery is repeated with the flags that it has needed", () => {
+  const file = { state: "renew", voters: ["c:1"], learners: [], lost: "a,b" };
+  const host = machine({ options: { ignoreBackup: true, config: "my.conf" } }, file);
+  expect(commandsIn("RECOVERY_LATER_ENTRIES", host)).toEqual([
+    "cluster recover --lost a,b --yes --ignore-backup --from node-c --config my.conf",
+  ]);
+});
+
+test("hints: a newer backup can be restored or discarded", () => {
+  expect(commandsIn("RECOVERY_BACKUP_AHEAD", machine({ options: { dataDir: "rooms" } }))).toEqual([
+    "backup restore --data-dir rooms",
+    "cluster init --peer-port 1 --announce c --data-dir rooms",
+    "cluster recover --lost a:1,b:1 --yes --ignore-backup --data-dir rooms",
+  ]);
+});

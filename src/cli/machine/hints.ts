@@ -1,0 +1,106 @@
+/**
+ * The commands that a machine's errors offer, complete with its addresses and the settings that it
+ * was started with. Hazard: they reach the log, so they never contain a password.
+ * @module
+ */
+import { type ErrorCode, isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { isService } from "../../platform/process/systemd.ts";
+import { givenFlags } from "../flags.ts";
+import type { Setting } from "../settings/spec.ts";
+import { findSetting } from "../settings/table.ts";
+import type { Host } from "./host.ts";
+import type { MachineRequest } from "./request.ts";
+
+type Machine = Pick<Host, "request" | "file" | "own" | "etcdDir">;
+
+/** The Debian package's `strongroom-task` applies this file, and the service's credentials. */
+const configOfPackage = "/etc/strongroom/strongroom.conf";
+
+const quoted = (word: string): string =>
+  /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+
+/** @param words - The command and its own flags, which replace the settings of the same name. */
+function commandLine({ options, redisFlags = [], environment }: MachineRequest, words: string[]) {
+  const config = options.config ?? environment.STRONGROOM_CONFIG;
+  const isPackage =
+    config === configOfPackage && (isService(environment) || "INVOCATION_ID" in environment);
+  const line = [...(isPackage ? ["sudo", "strongroom-task"] : ["strongroom"]), ...words];
+  if (config !== undefined && !isPackage) line.push("--config", String(config));
+  for (const [name, values] of Object.entries(givenFlags(options))) {
+    const { secret } = findSetting(name) as Setting;
+    for (const value of words.includes(`--${name}`) ? [] : [values].flat())
+      line.push(`--${name}`, secret ? "PASSWORD" : value);
+  }
+  if (words[0] === "cluster") {
+    if (options.defaultKeyFile === true) line.push("--default-key-file");
+    // The value of a flag such as --user may contain a password.
+    for (const { name } of redisFlags) line.push(`--${name}`, "VALUE");
+  }
+  return `\`${line.map(quoted).join(" ")}\``;
+}
+
+/** The command that continues the cluster on this machine, in backticks. */
+export function recoverCommand({ request, file }: Machine, ...flags: string[]): string {
+  const others = [...file.voters, ...file.learners].filter((one) => one !== file.address);
+  const lost = (file.state === "renew" ? file.lost : others.join(",")) || "none";
+  const { ignoreBackup, from } = request.options;
+  const kept = [
+    ...(ignoreBackup === true && !flags.includes("--ignore-backup") ? ["--ignore-backup"] : []),
+    ...(from !== undefined && !flags.includes("--from") ? ["--from", String(from)] : []),
+  ];
+  return commandLine(request, ["cluster", "recover", "--lost", lost, "--yes", ...kept, ...flags]);
+}
+
+function setupCommand({ request, own }: Machine, ...words: string[]): string {
+  const addresses = Object.entries(givenFlags(own.flags));
+  const flags = addresses.flatMap(([name, value]) => [`--${name}`, String(value)]);
+  return commandLine(request, ["cluster", ...words, ...flags]);
+}
+
+const rejoinCommand = (machine: Machine): string =>
+  setupCommand(machine, "join", "TOKEN", "--replace", machine.file.address);
+
+const discardEntries = (machine: Machine): string =>
+  "to continue with the node's data, and discard the rest, run " +
+  recoverCommand(machine, "--from", machine.file.nodes[machine.file.address] ?? "NODE");
+
+function restoreOrDiscard(machine: Machine): string {
+  const dataDir = machine.own.settings["data-dir"];
+  const restore = commandLine(machine.request, ["backup", "restore", "--data-dir", dataDir]);
+  return (
+    `to keep those writes, stop this machine, move ${dataDir} and ${machine.etcdDir} aside, and ` +
+    `run ${restore} and then ${setupCommand(machine, "init")}; to discard them, run ` +
+    recoverCommand(machine, "--ignore-backup")
+  );
+}
+
+const advice: Partial<Record<ErrorCode, (machine: Machine) => string>> = {
+  CONFIRMATION_MISSING: (machine) => `if that is acceptable, run ${recoverCommand(machine)}`,
+  MACHINE_MEMBER_LOST: (machine) =>
+    `get a token with \`strongroom cluster token\` on another machine, and run ` +
+    `${rejoinCommand(machine)}; if no majority is left, run ${recoverCommand(machine)}`,
+  MACHINE_SUPERSEDED: (machine) =>
+    `move ${machine.own.settings["data-dir"]} aside, and run ` +
+    `${setupCommand(machine, "join", "TOKEN")} with a current token and KEKs; if that cluster ` +
+    "was only a copy or a stolen machine, stop or block it, stop all machines, and run " +
+    recoverCommand(machine, "--ignore-backup"),
+  RECOVERY_BACKUP_AHEAD: restoreOrDiscard,
+  RECOVERY_BACKUP_UNCHECKED: (machine) =>
+    "correct --backup or repair the destination, and repeat the command; to continue without " +
+    `the comparison, run ${recoverCommand(machine, "--ignore-backup")}`,
+  RECOVERY_FORK: discardEntries,
+  RECOVERY_LATER_ENTRIES: discardEntries,
+  RECOVERY_NOT_LOST: (machine) =>
+    "if two machines work, no recovery is needed, and `strongroom cluster doctor` says what is; " +
+    `otherwise, stop all other machines, and run ${recoverCommand(machine)}`,
+  RECOVERY_UNFINISHED: (machine) =>
+    `run ${recoverCommand(machine)}; if the other machines have returned instead, run ` +
+    rejoinCommand(machine),
+};
+
+/** Replaces the general advice of an error with the commands for this machine. */
+export function withCommands(machine: Machine, error: unknown): unknown {
+  if (!isStrongroomError(error)) return error;
+  const todo = advice[error.code]?.(machine);
+  return todo ? new StrongroomError(error.code, error.detail, { cause: error, todo }) : error;
+}
