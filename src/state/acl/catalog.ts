@@ -8,7 +8,7 @@ import { categories } from "../commands/command.ts";
 import { commands } from "../commands/table.ts";
 import { batchedActions, queueActions, queueCommandName, queueContainer } from "./queue-actions.ts";
 
-export interface ListedCommand {
+interface ListedCommand {
   /** Position in `listedCommands`. Never stored, because it changes when commands are added. */
   readonly id: number;
   /** The full name, such as "client|list". */

@@ -1,146 +1,152 @@
 /**
- * Applies the rules of ACL SETUSER that concern commands, keys and channels (redis.io, ACL rules),
- * and Valkey's rules for databases, with the error messages of these servers.
+ * Applies the ACL rules for keys, channels, commands and databases to a selector. A rule is either
+ * a keyword or a prefix with an operand. Only patterns are case-sensitive. A refused rule changes
+ * nothing. Hazard: a user is stored as its rules, separated by spaces, so no operand may contain
+ * white space.
+ * https://redis.io/docs/latest/operate/oss_and_stack/management/security/acl/
+ * https://valkey.io/topics/acl/
  * @module
  */
 import { reads, readsAndWrites, writes } from "./access.ts";
-import { findListed, idsIn, type ListedCommand, listedCommands } from "./catalog.ts";
+import { findListed, idsIn, listedCommands } from "./catalog.ts";
 import { isMissing } from "./missing.ts";
 import { KeyPattern, NamePattern } from "./patterns.ts";
 import type { Selector } from "./selector.ts";
 
+// The reasons for a refusal are the replies of Redis and Valkey.
 export const syntaxError = "Syntax error";
-const unknownCommand = "Unknown command or category name in ACL";
-const ofSubcommand = "Allowing first-arg of a subcommand is not supported";
-const useless = (flag: string, reset: string, of: string): string =>
-  `Adding a pattern after the * pattern (or the '${flag}' flag) is not valid and does not have ` +
-  `any effect. Try '${reset}' to start with an empty list of ${of}`;
+const unknownName = "Unknown command or category name in ACL";
+const nestedArgument = "Allowing first-arg of a subcommand is not supported";
+const badDatabase = "The provided database ID is out of range";
+const afterAll = (kind: string, items: string): string =>
+  `Adding a pattern after the * pattern (or the 'all${kind}' flag) is not valid and does not ` +
+  `have any effect. Try 'reset${kind}' to start with an empty list of ${items}`;
 
-/** Redis rejects whitespace and NUL in names and patterns. */
+const databaseMax = 2 ** 31 - 1;
+
+/** The keywords, and the fields of the selector that each one replaces. */
+const keywords = new Map<string, Partial<Selector>>([
+  ["~*", { allKeys: true, keys: [] }],
+  ["resetkeys", { allKeys: false, keys: [] }],
+  ["&*", { allChannels: true, channels: [] }],
+  ["resetchannels", { allChannels: false, channels: [] }],
+  ["alldbs", { databases: null }],
+  ["resetdbs", { databases: new Set() }],
+]);
+
+const synonyms = new Map([
+  ["allkeys", "~*"],
+  ["allchannels", "&*"],
+  ["allcommands", "+@all"],
+  ["nocommands", "-@all"],
+]);
+
+/** What may precede the `~` of a key pattern, in lower case. */
+const keyAccess = new Map([
+  ["", readsAndWrites],
+  ["%r", reads],
+  ["%w", writes],
+  ["%rw", readsAndWrites],
+  ["%wr", readsAndWrites],
+]);
+
+/** True if the text contains white space or NUL. */
 export const isBlank = (text: string): boolean => /[\0\t-\r ]/.test(text);
 
-/** @returns the reason why the rule is invalid, or null. */
+/** @returns the reason why the rule is refused, or null. */
 export function changeSelector(selector: Selector, rule: string): string | null {
-  const word = rule.toLowerCase();
-  if (word === "allkeys" || word === "~*") allowAllKeys(selector, true);
-  else if (word === "resetkeys") allowAllKeys(selector, false);
-  else if (word === "allchannels" || word === "&*") allowAllChannels(selector, true);
-  else if (word === "resetchannels") allowAllChannels(selector, false);
-  else if (word === "allcommands" || word === "+@all") allowAllCommands(selector, true);
-  else if (word === "nocommands" || word === "-@all") allowAllCommands(selector, false);
-  else if (rule.startsWith("~") || rule.startsWith("%")) return addKeys(selector, rule);
-  else if (rule.startsWith("&")) return addChannels(selector, rule.slice(1));
-  else if (/^[+-]/.test(rule)) return changeCommands(selector, word);
-  else if (word === "alldbs") selector.databases = null;
-  else if (word === "resetdbs") selector.databases = new Set();
-  else if (word.startsWith("db=")) return setDatabases(selector, word.slice("db=".length));
-  else return syntaxError;
+  const lower = rule.toLowerCase();
+  const word = synonyms.get(lower) ?? lower;
+  const settings = keywords.get(word);
+  if (settings !== undefined) {
+    Object.assign(selector, settings);
+    return null;
+  }
+  if (/^[~%]/.test(word)) return addKeyPattern(selector, rule);
+  if (word.startsWith("&")) return addChannelPattern(selector, rule.slice(1));
+  if (/^[+-]/.test(word)) return changeCommands(selector, word);
+  return word.startsWith("db=") ? setDatabases(selector, word.slice(3).split(",")) : syntaxError;
+}
+
+/** A repeated pattern keeps its place, and gains the new kind of access. */
+function addKeyPattern(selector: Selector, rule: string): string | null {
+  if (selector.allKeys) return afterAll("keys", "patterns");
+  const tilde = rule.indexOf("~");
+  const access = tilde < 0 ? undefined : keyAccess.get(rule.slice(0, tilde).toLowerCase());
+  if (access === undefined || isBlank(rule)) return syntaxError;
+  const text = rule.slice(tilde + 1);
+  const { keys } = selector;
+  const place = keys.findIndex((other) => other.text === text);
+  const pattern = new KeyPattern(text, place < 0 ? access : access | keys[place].allows);
+  if (pattern.rule === "~*") return changeSelector(selector, pattern.rule);
+  selector.keys = place < 0 ? [...keys, pattern] : keys.with(place, pattern);
   return null;
 }
 
-/** @param list - Numbers separated by commas, which replace the earlier ones. */
-function setDatabases(selector: Selector, list: string): string | null {
-  const words = list.split(",");
-  if (!words.every((word) => /^-?\d{1,18}$/.test(word))) return syntaxError;
-  const numbers = words.map(Number).sort((a, b) => a - b);
-  if (numbers.some((number) => number < 0 || number >= 2 ** 31))
-    return "The provided database ID is out of range";
-  selector.databases = new Set(numbers);
-  return null;
-}
-
-function changeCommands(selector: Selector, word: string): string | null {
-  const name = word.slice(1);
-  let reason: string | null;
-  if (name.startsWith("@")) reason = changeCategory(selector, word);
-  else if (word.startsWith("-")) reason = changeCommand(selector, name, 0);
-  else reason = addCommand(selector, name);
-  // Such a rule is not stored, because earlier releases could not read it.
-  if (reason !== null) return isMissing(name) ? null : reason;
-  // The rule replaces earlier ones for the same name, and for its subcommands.
-  const stays = (old: string): boolean => !`${old.slice(1)}|`.startsWith(`${name}|`);
-  selector.commandRules = [...selector.commandRules.filter(stays), word];
-  return null;
-}
-
-function allowAllKeys(selector: Selector, all: boolean): void {
-  selector.allKeys = all;
-  selector.keys = [];
-}
-
-export function allowAllChannels(selector: Selector, all: boolean): void {
-  selector.allChannels = all;
-  selector.channels = [];
-}
-
-function allowAllCommands(selector: Selector, all: boolean): void {
-  selector.commands.fill(all ? 1 : 0);
-  selector.future = all;
-  selector.commandRules = [];
-  selector.firstArguments.clear();
-}
-
-function addKeys(selector: Selector, rule: string): string | null {
-  if (selector.allKeys) return useless("allkeys", "resetkeys", "patterns");
-  const parts = /^(?:~|%(r|w|rw|wr)~)(.*)$/is.exec(rule);
-  if (parts === null || isBlank(parts[2])) return syntaxError;
-  const [, letters = "rw", text] = parts as unknown as [string, string | undefined, string];
-  const has = (letter: string): boolean => letters.toLowerCase().includes(letter);
-  const allows = (has("r") ? reads : 0) | (has("w") ? writes : 0);
-  const at = selector.keys.findIndex((pattern) => pattern.text === text);
-  const known = at < 0 ? 0 : selector.keys[at].allows;
-  const pattern = new KeyPattern(text, allows | known);
-  selector.keys = at < 0 ? [...selector.keys, pattern] : selector.keys.with(at, pattern);
-  if (text === "*" && pattern.allows === readsAndWrites) allowAllKeys(selector, true);
-  return null;
-}
-
-function addChannels(selector: Selector, text: string): string | null {
-  if (selector.allChannels) return useless("allchannels", "resetchannels", "channels");
+function addChannelPattern(selector: Selector, text: string): string | null {
+  if (selector.allChannels) return afterAll("channels", "channels");
   if (isBlank(text)) return syntaxError;
-  if (!selector.channels.some((pattern) => pattern.text === text))
+  if (selector.channels.every((other) => other.text !== text))
     selector.channels = [...selector.channels, new NamePattern(text)];
   return null;
 }
 
-function change(selector: Selector, { id, subcommands }: ListedCommand, allowed: 0 | 1): void {
-  for (const each of [id, ...subcommands]) {
-    selector.commands[each] = allowed;
-    selector.firstArguments.delete(each);
-  }
-}
-
-function changeCategory(selector: Selector, word: string): string | null {
-  const ids = idsIn(word.slice(2));
-  if (ids === undefined) return unknownCommand;
-  const allowed = word.startsWith("+") ? 1 : 0;
-  for (const id of ids) change(selector, listedCommands[id], allowed);
+function setDatabases(selector: Selector, words: readonly string[]): string | null {
+  if (!words.every((word) => /^-?\d{1,18}$/.test(word))) return syntaxError;
+  const numbers = words.map(Number);
+  if (numbers.some((number) => number < 0 || number > databaseMax)) return badDatabase;
+  selector.databases = new Set(numbers.sort((one, other) => one - other));
   return null;
 }
 
-function changeCommand(selector: Selector, name: string, allowed: 0 | 1): string | null {
+/** The commands that a name covers: a category after `@`, or a command with its subcommands. */
+function idsOf(name: string): readonly number[] | undefined {
+  if (name === "@all") return listedCommands.map(({ id }) => id);
+  if (name.startsWith("@")) return idsIn(name.slice(1));
   const command = findListed(name);
-  if (command === undefined) return unknownCommand;
-  change(selector, command, allowed);
+  return command && [command.id, ...command.subcommands];
+}
+
+/** @param rule - A sign and a name, in lower case. */
+function changeCommands(selector: Selector, rule: string): string | null {
+  const isAllowed = rule.startsWith("+");
+  const name = rule.slice(1);
+  const ids = idsOf(name);
+  if (ids === undefined) {
+    if (isMissing(name)) return null;
+    return isAllowed ? allowFirstArgument(selector, name) : unknownName;
+  }
+  for (const id of ids) {
+    selector.commands[id] = isAllowed ? 1 : 0;
+    selector.firstArguments.delete(id);
+  }
+  if (name === "@all") {
+    selector.future = isAllowed;
+    selector.commandRules = [];
+  } else record(selector, rule);
   return null;
 }
 
-/**
- * Handles `get`, `config|get` and `select|0`. The last form allows a command only with that first
- * argument.
- */
-function addCommand(selector: Selector, text: string): string | null {
-  const bar = text.lastIndexOf("|");
-  const command = findListed(bar < 0 ? text : text.slice(0, bar));
-  if (bar < 0 || command === undefined) return changeCommand(selector, text, 1);
-  if (command.name.includes("|")) return ofSubcommand;
-  const first = text.slice(bar + 1);
-  // The rules are stored as space-separated words.
-  if (first === "" || isBlank(first)) return syntaxError;
-  if (command.subcommands.length > 0) return changeCommand(selector, text, 1);
-  if (selector.commands[command.id] === 1) return null;
-  const known = selector.firstArguments.get(command.id) ?? [];
-  const isNew = !known.some((word) => word.toLowerCase() === first.toLowerCase());
-  if (isNew) selector.firstArguments.set(command.id, [...known, first]);
+/** @param name - Such as `select|0`. */
+function allowFirstArgument(selector: Selector, name: string): string | null {
+  const bar = name.lastIndexOf("|");
+  const command = bar < 0 ? undefined : findListed(name.slice(0, bar));
+  if (command === undefined) return unknownName;
+  if (command.name.includes("|")) return nestedArgument;
+  const argument = name.slice(bar + 1);
+  if (argument === "" || isBlank(argument)) return syntaxError;
+  // The first argument of a container is a subcommand, and no such subcommand exists.
+  if (command.subcommands.length > 0) return unknownName;
+  const { commands, firstArguments } = selector;
+  if (commands[command.id] === 0)
+    firstArguments.set(command.id, [...new Set(firstArguments.get(command.id)).add(argument)]);
+  record(selector, `+${name}`);
   return null;
+}
+
+/** Appends a rule, and drops the earlier ones for its name, its subcommands and its arguments. */
+function record(selector: Selector, rule: string): void {
+  const scope = `${rule.slice(1)}|`;
+  const kept = selector.commandRules.filter((old) => !`${old}|`.startsWith(scope, 1));
+  selector.commandRules = [...kept, rule];
 }

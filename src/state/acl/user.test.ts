@@ -1,6 +1,7 @@
 // Goal: a stored user means the same after a restart, and rules allow exactly what they say.
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { digestOf } from "../../platform/testing/digest.ts";
 import { sized } from "../../platform/testing/sized.ts";
 import { Args } from "../commands/args.ts";
 import type { CommandSpec } from "../commands/command.ts";
@@ -101,4 +102,51 @@ test("user: rules for missing commands and modules are accepted, and change noth
   const user = userWith("+get", "-@bloom", "+@TimeSeries", "+BF.ADD", "-vadd", "+hotkeys|get");
   expect(user).toEqual(userWith("+get"));
   for (const typo of ["-@blom", "-flushal"]) expect(user.change(typo)).toContain("Unknown command");
+});
+
+test.each([
+  ["~a ~b %R~a %R~c %w~c", "~a ~b ~c resetchannels -@all"],
+  ["~a %R~* %W~*", "~* resetchannels -@all"],
+  ["+config|get +getset +CONFIG -get", "resetchannels -@all +getset +config -get"],
+  ["+select|0 +select|A +select|0", "resetchannels -@all +select|a +select|0"],
+  ["db=9 DB=2,01,2", "resetchannels db=1,2 -@all"],
+  ["on nopass ~a &b db=1 +get (+get) reset", "resetchannels -@all"],
+])("user: %j is stored as %j", (rules, text) => {
+  expect(userWith(...rules.split(" ")).toString()).toBe(`off sanitize-payload ${text}`);
+});
+
+test.each([
+  ["%RR~a", "Syntax error"],
+  ["~a\tb", "Syntax error"],
+  ["(~a))", "Syntax error"],
+  ["((+get))", "Syntax error"],
+  ["+select|", "Syntax error"],
+  ["db=1,", "Syntax error"],
+  ["db=-1", "out of range"],
+  ["-select|0", "Unknown command"],
+  ["+config|nothing", "Unknown command"],
+  ["+config|get|x", "first-arg of a subcommand"],
+  ["(allkeys %RW~*)", "Try 'resetkeys'"],
+  ["(&* &a)", "Try 'resetchannels'"],
+])("user: %j is refused, and changes nothing", (refused, reason) => {
+  const user = new User("u");
+  expect(user.change(refused)).toContain(reason);
+  expect(user).toEqual(new User("u"));
+});
+
+test("user: the stored text and the refusals are frozen", () => {
+  const starts = `on off nopass resetpass reset clearselectors skip-sanitize-payload allkeys
+    resetkeys allchannels resetchannels alldbs resetdbs allcommands nocommands ~ %R~ %w~ %WR~ % &
+    db= db=1, +select +select| -select +config -config|get +@read -@connection +vadd ( (~a (+get
+    #${"ab".repeat(32)} !${"ab".repeat(32)}`.split(/\s+/);
+  const digest = digestOf(300, ({ below, oneOf, text }) => {
+    const user = new User("u", { openChannels: below(4) === 0 });
+    return Array.from({ length: 12 }, () => [
+      user.change(oneOf(starts) + text("aA0*|) ", below(3))),
+      user.toString(),
+      user.unrestricted,
+      [...user.root.firstArguments.values()],
+    ]);
+  });
+  expect(digest).toBe("11023177d6ee56c4");
 });

@@ -7,7 +7,7 @@ import type { Args } from "../commands/args.ts";
 import { type CommandAccess, reads, writes } from "./access.ts";
 import { selectorRules } from "./describe.ts";
 import { type Denial, denials, Selector } from "./selector.ts";
-import { allowAllChannels, changeSelector, syntaxError } from "./selector-rules.ts";
+import { changeSelector, syntaxError } from "./selector-rules.ts";
 
 const badHash =
   "The password hash must be exactly 64 characters and contain only lowercase hexadecimal " +
@@ -16,6 +16,16 @@ const noPassword = "The password you are trying to remove from the user does not
 
 /** Flags that control RESTORE's checks in Redis. They are stored and shown, but have no effect. */
 const payloadFlags = ["sanitize-payload", "skip-sanitize-payload"];
+
+/** The rules without an operand, and the fields of the user that each one replaces. */
+const keywords = new Map<string, Partial<User>>([
+  ["on", { enabled: true }],
+  ["off", { enabled: false }],
+  ["nopass", { nopass: true, passwords: [] }],
+  ["resetpass", { nopass: false, passwords: [] }],
+  ["clearselectors", { selectors: [] }],
+  ...payloadFlags.map((payloadFlag) => [payloadFlag, { payloadFlag }] as const),
+]);
 
 /** SHA-256 (FIPS 180-4). */
 export type Sha256 = (data: Uint8Array) => Buffer;
@@ -71,46 +81,37 @@ export class User {
   change(rule: string): string | null {
     this.known = null;
     const word = rule.toLowerCase();
-    if (word === "on" || word === "off") this.enabled = word === "on";
-    else if (payloadFlags.includes(word)) this.payloadFlag = word;
-    else if (word === "nopass" || word === "resetpass") {
-      this.nopass = word === "nopass";
-      this.passwords = [];
-    } else if (rule.startsWith("#") || rule.startsWith("!")) return this.changePassword(rule);
-    else if (word === "clearselectors") this.selectors = [];
-    else if (word === "reset") this.reset();
-    else if (rule.startsWith("(") && rule.endsWith(")")) return this.addSelector(rule.slice(1, -1));
-    else return changeSelector(this.root, rule);
-    return null;
-  }
-
-  private changePassword(rule: string): string | null {
-    const digest = rule.slice(1);
-    if (!/^[0-9a-f]{64}$/.test(digest)) return rule.startsWith("#") ? badHash : noPassword;
-    const others = this.passwords.filter((each) => each !== digest);
-    if (rule.startsWith("!") && others.length === this.passwords.length) return noPassword;
-    if (rule.startsWith("!")) this.passwords = others;
-    else {
-      this.nopass = false;
-      if (others.length === this.passwords.length) this.passwords = [...others, digest];
+    const settings = word === "reset" ? new User(this.name, this.options) : keywords.get(word);
+    if (settings !== undefined) {
+      Object.assign(this, settings);
+      return null;
     }
+    if (rule.startsWith("#")) return this.addPassword(rule.slice(1));
+    if (rule.startsWith("!")) return this.removePassword(rule.slice(1));
+    if (rule.startsWith("(") && rule.endsWith(")")) return this.addSelector(rule.slice(1, -1));
+    return changeSelector(this.root, rule);
+  }
+
+  private addPassword(digest: string): string | null {
+    if (!/^[0-9a-f]{64}$/.test(digest)) return badHash;
+    this.passwords = [...new Set(this.passwords).add(digest)];
+    this.nopass = false;
     return null;
   }
 
-  private reset(): void {
-    const rules = ["resetpass", "resetkeys", "off", "sanitize-payload", "clearselectors", "-@all"];
-    for (const rule of rules) this.change(rule);
-    this.root.databases = null;
-    allowAllChannels(this.root, this.options.openChannels);
+  private removePassword(digest: string): string | null {
+    if (!this.passwords.includes(digest)) return noPassword;
+    this.passwords = this.passwords.filter((other) => other !== digest);
+    return null;
   }
 
+  /** @param rules - The text between the parentheses. */
   private addSelector(rules: string): string | null {
     const selector = this.newSelector();
-    for (const rule of rules.split(" ")) {
-      // In the stored text, this word would end the selector.
-      if (rule.endsWith(")")) return syntaxError;
-      const error = rule === "" ? null : changeSelector(selector, rule);
-      if (error !== null) return error;
+    for (const rule of rules.split(" ").filter((word) => word !== "")) {
+      // In the stored text, such a rule would end the selector early.
+      const refusal = rule.endsWith(")") ? syntaxError : changeSelector(selector, rule);
+      if (refusal !== null) return refusal;
     }
     this.selectors = [...this.selectors, selector];
     return null;
@@ -209,14 +210,15 @@ export function mergeSelectors(words: readonly string[]): {
   readonly open: string | null;
 } {
   const merged: string[] = [];
-  let parts: string[] = [];
-  for (const word of words) {
-    parts.push(word);
-    if (parts[0]?.startsWith("(") === true && !word.endsWith(")")) continue;
-    merged.push(parts.join(" "));
-    parts = [];
+  for (let first = 0; first < words.length; ) {
+    let last = first;
+    if (words[first].startsWith("("))
+      while (last < words.length && !words[last].endsWith(")")) last++;
+    if (last === words.length) return { merged, open: words[first] };
+    merged.push(words.slice(first, last + 1).join(" "));
+    first = last + 1;
   }
-  return { merged, open: parts[0] ?? null };
+  return { merged, open: null };
 }
 
 /** Replaces a password with its digest: `>` becomes `#`, `<` becomes `!`. */

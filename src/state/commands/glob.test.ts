@@ -1,7 +1,9 @@
 // Goal: patterns match the same text as in Redis, and no pattern takes exponential time.
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { globMatches } from "./glob.ts";
+import { digestOf } from "../../platform/testing/digest.ts";
+import { Budget, commandPrice } from "../keyspace/budget.ts";
+import { globMatches, paidMatch } from "./glob.ts";
 
 const matches = (pattern: string, text: string): boolean =>
   globMatches(Buffer.from(pattern, "latin1"), Buffer.from(text, "latin1"));
@@ -66,4 +68,52 @@ test("glob: outside of a budget, a match takes linear time or is a mismatch", ()
   expect(matches(`*${text.slice(100_000)}b`, `${text}b`)).toBe(false);
   expect(matches(`*[${"c".repeat(100_000)}b]`, `${text}b`)).toBe(false);
   expect(matches("*aaaaaaaab", `${text}b`)).toBe(true);
+});
+
+test.each<[string, string, number]>([
+  ["*", "", 0],
+  ["ab", "a", 1],
+  ["a**", "a", 3],
+  ["a**", "ab", 4],
+  ["*ab", "aaa", 7],
+  ["*aa*b", "baa", 7],
+  ["[abc", "a", 5],
+  ["[a-]", "]", 3],
+  ["[\\a-c]", "b", 5],
+])("glob: %j on %j takes %i steps", (pattern, text, steps) => {
+  const meter = { steps: 0 };
+  globMatches(Buffer.from(pattern), Buffer.from(text), meter);
+  expect(meter.steps).toBe(commandPrice.globMatch + steps);
+});
+
+test("glob: the segment after the 1001st run of stars is not tested", () => {
+  const meter = { steps: 0 };
+  expect(globMatches(Buffer.from("*a".repeat(1001)), Buffer.alloc(1001, "a"), meter)).toBe(false);
+  expect(meter.steps).toBe(commandPrice.globMatch + 3002);
+});
+
+test("glob: results and prices are frozen, also at a limit", () => {
+  const digest = digestOf(5000, ({ below, oneOf, text }) => {
+    const pattern = Buffer.from(text(oneOf(["aab**?", "ab*?[[]^-\\\xff"]), 9), "latin1");
+    const name = Buffer.from(text(oneOf(["aab", "ab]-\\\x80"]), 7), "latin1");
+    const meter = { steps: 0 };
+    const isMatch = globMatches(pattern, name, meter, below(40) - 2);
+    const budget = new Budget();
+    budget.allow(below(100));
+    try {
+      return [isMatch, meter.steps, paidMatch(budget, pattern, name), budget.used];
+    } catch {
+      return [isMatch, meter.steps, budget.reached?.limit, budget.used];
+    }
+  });
+  expect(digest).toBe("d37e3fbf9408edc6");
+});
+
+test.each(["*", "a", "[a"])("glob: a deadline interrupts a long run of %j", (part) => {
+  const long = Buffer.alloc(300_000, part.at(-1));
+  const budget = new Budget();
+  budget.limitTime({ hasPassed: () => true });
+  const pattern = Buffer.concat([Buffer.from(part), long]);
+  expect(() => paidMatch(budget, pattern, long)).toThrow("READ_TIMED_OUT");
+  expect(budget.used).toBe(0);
 });

@@ -1,105 +1,125 @@
 /**
- * Parses the format strings of the `struct` library: a sequence of options such as `i4`, `c0` and
- * `!8`. http://www.inf.puc-rio.br/~roberto/struct/
+ * The format strings of the `struct` library, with the sizes of 64-bit Linux.
+ * https://redis.io/docs/latest/develop/programmability/lua-api/#struct-library
+ *
+ * A format is a sequence of options, and ends at the first NUL. An option is a character, which for
+ * `c`, `i`, `I` and `!` may be followed by a number. Options are read one at a time, so a script
+ * sees the error for a bad option only if the values before it were valid.
  * @module
  */
 
-const integerBytesMax = 32;
-const alignmentDefault = 8;
-const numberMax = 2147483647;
-
-/** Sizes of C types on 64-bit Linux. */
-const sizes: Readonly<Record<string, number>> = {
-  b: 1,
-  B: 1,
-  h: 2,
-  H: 2,
-  l: 8,
-  L: 8,
-  T: 8,
-  f: 4,
-  d: 8,
-  x: 1,
-};
-
-/** Thrown for an invalid format. `argument` is the number of the offending argument, or 0. */
 export class FormatError extends Error {
   override readonly name = "FormatError";
+  /** The argument of the Lua function that the error blames, or 0 for none. */
   readonly argument: number;
 
-  constructor(text: string, argument = 0) {
-    super(text);
+  constructor(message: string, argument = 0) {
+    super(message);
     this.argument = argument;
   }
 }
 
+interface Option {
+  /** A `number` is aligned, and `bytes` are not. The other kinds stand for no value. */
+  readonly kind: "number" | "bytes" | "alignment" | "order" | "space";
+  /** In bytes. It is 0 if the value determines it. */
+  readonly size: number;
+  /** If present, a number after the option replaces `size`. */
+  readonly sizeMax?: number;
+}
+
+const int32Max = 2 ** 31 - 1;
+/** Any further digit is read as the next option. */
+const digitsMax = 400;
+
+const table: Readonly<Record<string, Option>> = {
+  bB: { kind: "number", size: 1 },
+  hH: { kind: "number", size: 2 },
+  f: { kind: "number", size: 4 },
+  lLTd: { kind: "number", size: 8 },
+  iI: { kind: "number", size: 4, sizeMax: 32 },
+  x: { kind: "bytes", size: 1 },
+  c: { kind: "bytes", size: 1, sizeMax: int32Max },
+  s: { kind: "bytes", size: 0 },
+  "!": { kind: "alignment", size: 8, sizeMax: int32Max },
+  "<>": { kind: "order", size: 0 },
+  " ": { kind: "space", size: 0 },
+};
+
+const options = new Map(
+  Object.entries(table).flatMap(([names, option]) => [...names].map((name) => [name, option])),
+);
+
+const isDigit = (character: string): boolean => character >= "0" && character <= "9";
+
+/** A cursor over the options of a format that stand for a value. */
 export class StructFormat {
-  /** Letter of the current option. */
   option = "";
-  /** Size of its value in bytes, or 0 if the size depends on the value. */
+  /** In bytes. It is 0 for `s` and `c0`. */
   size = 0;
-  /** Number of padding bytes before the value. */
+  /** The number of bytes that precede the value, to align it. */
   padding = 0;
   isLittle = true;
-  private alignment = 1;
-  private at = 0;
+  private alignmentMax = 1;
   private readonly text: string;
+  private at = 0;
 
+  /** @param text - Encoded as latin1. */
   constructor(text: string) {
-    const zero = text.indexOf("\0");
-    this.text = zero < 0 ? text : text.slice(0, zero);
+    const end = text.indexOf("\0");
+    this.text = end < 0 ? text : text.slice(0, end);
   }
 
   /**
-   * Reads the next option that has a value.
-   * @param position - Number of bytes that precede it.
-   * @returns false at the end.
+   * Advances to the next value. Integers of size 0 are skipped.
+   * @param position - The offset in the packed data at which its padding would begin.
+   * @returns false at the end of the format.
    * @throws FormatError
    */
   next(position: number): boolean {
     while (this.at < this.text.length) {
-      this.option = this.text[this.at++];
-      this.size = this.sizeOf();
-      this.padding = this.paddingAt(position);
-      if (this.size > 0 || this.option === "c" || this.option === "s") return true;
-      if (!"iI".includes(this.option)) this.control();
+      const name = this.text[this.at++];
+      const option = options.get(name);
+      if (option === undefined) throw new FormatError(`invalid format option '${name}'`, 1);
+      const { kind } = option;
+      const size = this.readSize(option);
+      if (kind === "order") this.isLittle = name === "<";
+      else if (kind === "alignment") this.limitAlignment(size);
+      else if (kind === "bytes" || size > 0) {
+        this.option = name;
+        this.size = size;
+        this.padding =
+          kind === "bytes" ? 0 : paddingAt(position, Math.min(size, this.alignmentMax));
+        return true;
+      }
     }
     return false;
   }
 
-  private number(absent: number): number {
-    const digits = /^\d+/.exec(this.text.slice(this.at, this.at + 400))?.[0];
-    if (digits === undefined) return absent;
-    if (Number(digits) > numberMax) throw new FormatError("integral size overflow");
-    this.at += digits.length;
-    return Number(digits);
+  private readSize({ size, sizeMax }: Option): number {
+    if (sizeMax === undefined) return size;
+    const { text, at: start } = this;
+    const end = Math.min(text.length, start + digitsMax);
+    while (this.at < end && isDigit(text[this.at])) this.at++;
+    const given = this.at === start ? size : Number(text.slice(start, this.at));
+    if (given > int32Max) throw new FormatError("integral size overflow");
+    if (given > sizeMax)
+      throw new FormatError(`integral size ${given} is larger than limit of ${sizeMax}`);
+    return given;
   }
 
-  private sizeOf(): number {
-    const { option } = this;
-    if (option === "c") return this.number(1);
-    if (option !== "i" && option !== "I") return sizes[option] ?? 0;
-    const size = this.number(4);
-    if (size > integerBytesMax)
-      throw new FormatError(`integral size ${size} is larger than limit of ${integerBytesMax}`);
-    return size;
+  private limitAlignment(bytes: number): void {
+    if (bytes !== 2 ** (31 - Math.clz32(bytes)))
+      throw new FormatError(`alignment ${bytes} is not a power of 2`);
+    this.alignmentMax = bytes;
   }
+}
 
-  private paddingAt(position: number): number {
-    if (this.size === 0 || this.option === "c") return 0;
-    const size = Math.min(this.size, this.alignment);
-    return (size - (position & (size - 1))) & (size - 1);
-  }
-
-  /** Handles an option that changes how subsequent options are read. */
-  private control(): void {
-    const { option } = this;
-    if (option === ">" || option === "<") this.isLittle = option === "<";
-    else if (option === "!") {
-      const alignment = this.number(alignmentDefault);
-      if (alignment === 0 || (alignment & (alignment - 1)) !== 0)
-        throw new FormatError(`alignment ${alignment} is not a power of 2`);
-      this.alignment = alignment;
-    } else if (option !== " ") throw new FormatError(`invalid format option '${option}'`, 1);
-  }
+/**
+ * The distance to the next multiple of `alignment`, if that is a power of two. For a size such as
+ * that of `i3`, the result aligns nothing, but it is the padding that Redis's data contain.
+ */
+function paddingAt(position: number, alignment: number): number {
+  const mask = alignment - 1;
+  return (alignment - (position & mask)) & mask;
 }

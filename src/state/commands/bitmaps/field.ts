@@ -1,7 +1,6 @@
 /**
  * Reads and writes integers of 1 to 64 bits at any bit position of a string, for BITFIELD, and
- * handles overflow. Comparisons wrap at 64 bits exactly like checkSignedBitfieldOverflow and
- * checkUnsignedBitfieldOverflow in Redis.
+ * handles overflow.
  * @module
  */
 export type Overflow = "wrap" | "sat" | "fail";
@@ -39,44 +38,26 @@ export function writeField(
   }
 }
 
-/** `value + increment` within the field. Null if it does not fit and `overflow` is "fail". */
+/**
+ * The content of a field that is to hold `value + increment`. A sum outside the field's range keeps
+ * its low bits (`wrap`), becomes the nearer end of the range (`sat`), or gives null (`fail`).
+ *
+ * As in Redis, some negative values of SET count as too high: all of them in an unsigned field, and
+ * in a signed field those that are 2^63 or more below its maximum.
+ * @param value - Any int64 if `increment` is 0, and otherwise within the range.
+ */
 export function fitField(
-  type: FieldType,
+  { signed, bits }: FieldType,
   value: bigint,
   increment: bigint,
   overflow: Overflow,
 ): bigint | null {
-  const outside = type.signed
-    ? signedOverflow(type.bits, value, increment)
-    : unsignedOverflow(type.bits, value, increment);
-  if (outside !== 0 && overflow === "fail") return null;
   const sum = value + increment;
-  if (outside === 0 || overflow === "wrap")
-    return type.signed ? BigInt.asIntN(type.bits, sum) : BigInt.asUintN(type.bits, sum);
-  const top = 1n << BigInt(type.signed ? type.bits - 1 : type.bits);
-  if (outside > 0) return top - 1n;
-  return type.signed ? -top : 0n;
-}
-
-/** 1: above the maximum, -1: below the minimum, 0: fits. */
-function signedOverflow(bits: number, value: bigint, increment: bigint): -1 | 0 | 1 {
-  const max = (1n << BigInt(bits - 1)) - 1n;
-  const min = -max - 1n;
-  const up = BigInt.asIntN(64, max - value);
-  const down = BigInt.asIntN(64, min - value);
-  const narrow = bits !== 64;
-  if (value > max || (narrow && increment > up)) return 1;
-  if (value >= 0n && increment > 0n && increment > up) return 1;
-  if (value < min || (narrow && increment < down)) return -1;
-  if (value < 0n && increment < 0n && increment < down) return -1;
-  return 0;
-}
-
-/** The same for unsigned fields. `value` is interpreted as an unsigned 64-bit integer. */
-function unsignedOverflow(bits: number, value: bigint, increment: bigint): -1 | 0 | 1 {
-  const max = (1n << BigInt(bits)) - 1n;
-  const unsigned = BigInt.asUintN(64, value);
-  if (unsigned > max) return 1;
-  if (increment > 0n && increment > BigInt.asIntN(64, max - unsigned)) return 1;
-  return increment < 0n && increment < -unsigned ? -1 : 0;
+  const wrapped = signed ? BigInt.asIntN(bits, sum) : BigInt.asUintN(bits, sum);
+  if (wrapped === sum || overflow === "wrap") return wrapped;
+  if (overflow === "fail") return null;
+  const max = (1n << BigInt(signed ? bits - 1 : bits)) - 1n;
+  const min = signed ? -max - 1n : 0n;
+  const countsAsHigh = value < min && (!signed || max - value >= 2n ** 63n);
+  return sum > max || countsAsHigh ? max : min;
 }

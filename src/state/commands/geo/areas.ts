@@ -1,6 +1,8 @@
 /**
- * The cells of the map that GEOSEARCH and GEORADIUS search: the one that contains the centre, and
- * those of its neighbours that the search area overlaps.
+ * Chooses the cells in which a search looks for members: a block of up to 3 x 3 cells around the
+ * centre, on a grid whose cells are about as large as the shape. The choice determines the order of
+ * an unsorted reply and the price of the search, so it is part of the log format. Its rules and
+ * constants are those that give the same replies as Redis.
  * @module
  */
 import {
@@ -17,24 +19,31 @@ import { earthRadius, toDegrees, toRadians } from "./distance.ts";
 import type { Bounds, Polygon } from "./polygon.ts";
 import { cosine } from "./trigonometry.ts";
 
-/** A circle, a rectangle or a polygon around `centre`. */
+/** A polygon if it has one, otherwise a circle if it has a radius, otherwise a box. */
 export interface Shape {
   readonly centre: Position;
-  /** Metres per unit of the other fields. */
+  /** Metres per unit of `radius`, `width` and `height`. */
   readonly unit: number;
-  /** Null for a rectangle or a polygon. */
   readonly radius: number | null;
   readonly width: number;
   readonly height: number;
   readonly polygon?: Polygon;
 }
 
-/** Half the side of a Mercator map, in metres. */
-const mapSize = 20037726.37;
+/** The space that a shape occupies. */
+interface Extent {
+  readonly bounds: Bounds;
+  /** The distance from the centre to the farthest point, in metres. */
+  readonly reach: number;
+}
 
-/** Column and row offsets from the centre to each searched cell, in Redis's order. */
-const directions = [
-  [0, 0],
+/** Half the width of the Mercator map, in metres. */
+const mapReach = 20037726.37;
+/** Cells narrow towards the poles, so the grid is one step coarser beyond each of these. */
+const polarLatitudes = [66, 80];
+
+/** The neighbours of a cell in the order of the search, as columns to the east and rows north. */
+const compass = [
   [0, 1],
   [0, -1],
   [1, 0],
@@ -45,74 +54,71 @@ const directions = [
   [-1, -1],
 ] as const;
 
-function boundsOf({ centre, unit, radius, width, height }: Shape): Bounds {
+function extentOf({ centre, unit, radius, width, height }: Shape): Extent {
   const { longitude, latitude } = centre;
-  const up = toDegrees((unit * (radius ?? height / 2)) / earthRadius);
-  // A degree of longitude is shorter near the poles, so the edge nearest to the pole is used.
-  const widest = latitude < 0 ? latitude - up : latitude + up;
-  const across = unit * (radius ?? width / 2);
-  const side = toDegrees(across / earthRadius / cosine(toRadians(widest)));
+  const x = radius ?? width / 2;
+  const y = radius ?? height / 2;
+  const latitudes = toDegrees((y * unit) / earthRadius);
+  // A distance spans the most longitudes on the side that faces the pole.
+  const poleward = latitude < 0 ? latitude - latitudes : latitude + latitudes;
+  const longitudes = toDegrees((x * unit) / earthRadius / cosine(toRadians(poleward)));
   return {
-    west: longitude - side,
-    east: longitude + side,
-    south: latitude - up,
-    north: latitude + up,
+    reach: (radius ?? Math.sqrt(x * x + y * y)) * unit,
+    bounds: {
+      west: longitude - longitudes,
+      east: longitude + longitudes,
+      south: latitude - latitudes,
+      north: latitude + latitudes,
+    },
   };
 }
 
-/** The step at which a cell and its neighbours contain a circle of this radius in metres. */
-function stepFor(radius: number, latitude: number): number {
-  if (radius === 0) return stepMax;
-  let step = -1;
-  for (let size = radius; size < mapSize; size *= 2) step++;
-  if (Math.abs(latitude) > 66) step--;
-  if (Math.abs(latitude) > 80) step--;
-  return Math.min(stepMax, Math.max(1, step));
+/** The step of the grid that suits a reach at a latitude. */
+function stepFor(reach: number, latitude: number): number {
+  const coarsening = 1 + polarLatitudes.filter((each) => Math.abs(latitude) > each).length;
+  let step = 1;
+  while (step < stepMax && reach * 2 ** (step + coarsening) < mapReach) step++;
+  return step;
 }
 
-/** The neighbour in a direction. The map wraps around at its edges. */
-function neighbour({ column, row, step }: Cell, columns: number, rows: number): Cell {
-  const mask = 2 ** step - 1;
+/** The map wraps around in both directions. */
+function moved({ column, row, step }: Cell, east: number, north: number): Cell {
+  const size = 2 ** step;
   return {
-    column: columns === 0 ? column : (column + columns) & mask,
-    row: rows === 0 ? row : (row + rows) & mask,
+    column: east === 0 ? column : (column + east + size) % size,
+    row: north === 0 ? row : (row + north + size) % size,
     step,
   };
 }
 
-/** True if the shape reaches beyond the neighbours of the cell. */
-function exceeds(cell: Cell, { west, east, south, north }: Bounds): boolean {
+function protrudesFromBlock({ west, east, south, north }: Bounds, middle: Cell): boolean {
+  const low = moved(middle, -1, -1);
+  const high = moved(middle, 1, 1);
+  return west < westOf(low) || south < southOf(low) || east > eastOf(high) || north > northOf(high);
+}
+
+/** True if the bounds end within the cell on a side that faces this direction. */
+function endsBefore(bounds: Bounds, cell: Cell, east: number, north: number): boolean {
   return (
-    northOf(neighbour(cell, 0, 1)) < north ||
-    southOf(neighbour(cell, 0, -1)) > south ||
-    eastOf(neighbour(cell, 1, 0)) < east ||
-    westOf(neighbour(cell, -1, 0)) > west
+    (east < 0 && westOf(cell) < bounds.west) ||
+    (east > 0 && eastOf(cell) > bounds.east) ||
+    (north < 0 && southOf(cell) < bounds.south) ||
+    (north > 0 && northOf(cell) > bounds.north)
   );
 }
 
-/** Cells to search. Redis searches a cell twice in rare cases, which is visible in the result. */
+/** The cell of the centre, and then the neighbours into which the shape may extend. */
 export function searchedCells(shape: Shape): Cell[] {
-  const { centre, unit, radius, width, height, polygon } = shape;
-  const bounds = polygon?.bounds ?? boundsOf(shape);
-  const reach = radius ?? Math.sqrt((width / 2) * (width / 2) + (height / 2) * (height / 2));
-  const step = stepFor(polygon?.reach ?? reach * unit, centre.latitude);
-  const first = cellOf(centre, step);
-  const cell = step > 1 && exceeds(first, bounds) ? cellOf(centre, step - 1) : first;
-  const isNeeded = ([columns, rows]: readonly [number, number]): boolean => {
-    if (cell.step < 2) return true;
-    if (rows < 0 && southOf(cell) < bounds.south) return false;
-    if (rows > 0 && northOf(cell) > bounds.north) return false;
-    if (columns < 0 && westOf(cell) < bounds.west) return false;
-    return columns <= 0 || eastOf(cell) <= bounds.east;
-  };
-  const cells: Cell[] = [];
-  for (const [n, direction] of directions.entries()) {
-    if (!isNeeded(direction)) continue;
-    const next = neighbour(cell, direction[0], direction[1]);
-    const last = cells.at(-1);
-    // Redis compares with the last neighbour, but not with the centre.
-    const isRepeated = cells.length > 1 && next.column === last?.column && next.row === last.row;
-    if (n === 0 || !isRepeated) cells.push(next);
-  }
-  return cells;
+  const { centre } = shape;
+  const { bounds, reach } = shape.polygon ?? extentOf(shape);
+  let middle = cellOf(centre, stepFor(reach, centre.latitude));
+  if (middle.step > 1 && protrudesFromBlock(bounds, middle))
+    middle = cellOf(centre, middle.step - 1);
+  const neighbours = compass
+    .filter(([east, north]) => middle.step === 1 || !endsBefore(bounds, middle, east, north))
+    .map(([east, north]) => moved(middle, east, north));
+  // On the coarsest grid, opposite directions lead to the same cell.
+  const isRepeated = ({ column, row }: Cell, n: number): boolean =>
+    n > 0 && column === neighbours[n - 1].column && row === neighbours[n - 1].row;
+  return [middle, ...neighbours.filter((cell, n) => !isRepeated(cell, n))];
 }

@@ -1,8 +1,11 @@
 /**
  * PFSELFTEST
  *
- * Reply: OK, or an error if the registers or the estimates are wrong. It adds 100,000 elements in
- * both encodings. Redis adds 10,000,000, which blocks all clients for seconds.
+ * Reply: OK, or an error that begins with TESTFAILED.
+ *
+ * A sketch receives the same input as a plain array of registers, and must end up equal to it.
+ * The estimates are checked only for fixed elements, so the test cannot fail by chance.
+ * https://redis.io/docs/latest/commands/pfselftest/
  * @module
  */
 import type { Keyspace } from "../../keyspace/api.ts";
@@ -11,57 +14,70 @@ import { defineCommand } from "../command.ts";
 import { estimate } from "./estimate.ts";
 import { registerCount } from "./format.ts";
 import { placeOf } from "./murmur.ts";
-import { packRegisters, raisingUnits, registersOf } from "./registers.ts";
-import { Sketch } from "./sketch.ts";
+import { raisingUnits, registersOf } from "./registers.ts";
+import { sketch } from "./sketch.ts";
 
-const elementsMax = 100_000;
-/** Six times the standard error, so that a correct implementation does not fail by chance. */
-const errorMax = (6 * 1.04) / Math.sqrt(registerCount);
+const elementCount = 100_000;
+/** The numbers of elements at which the results are checked, in both encodings. */
+const checkedCounts = [1, 30, 900, 27_000, elementCount];
+/** A longer sparse encoding would take seconds to fill. */
+const sparseLimitMax = 3000;
+/** The standard error is 0.81%. */
+const relativeErrorMax = 0.03;
 
-const failed = (reason: string): CommandError => new CommandError(`ERR TESTFAILED ${reason}`);
-
-function denseSketch(): Sketch {
-  const sketch = new Sketch();
-  sketch.open(null, 0);
-  sketch.makeDense();
-  return sketch;
+function failure(problem: string): CommandError {
+  return new CommandError(
+    `ERR TESTFAILED ${problem}; no data was changed, but counts may be wrong; report this as a bug`,
+  );
 }
 
-/** Every register keeps its value, whatever its neighbours are. */
-function checkRegisters(keyspace: Keyspace): void {
-  const sketch = denseSketch();
-  const expected = Uint8Array.from({ length: registerCount }, () => keyspace.random(64));
-  packRegisters(expected, sketch.buffer);
-  for (const [n, rank] of registersOf(sketch.buffer, sketch.length).entries())
-    if (rank !== expected[n]) throw failed(`Register ${n} should be ${expected[n]} but is ${rank}`);
+/** A sketch, and the registers that it should contain. */
+class Trial {
+  readonly expected = new Uint8Array(registerCount);
+
+  constructor(sparseLimit: number) {
+    sketch.open(null, sparseLimit);
+  }
+
+  raise(register: number, rank: number): void {
+    const isHigher = rank > this.expected[register];
+    if (isHigher) this.expected[register] = rank;
+    if (sketch.raise(register, rank) !== isHigher) throw failure("a change was misreported");
+  }
+
+  compare(): void {
+    if (Buffer.compare(registersOf(sketch.buffer, sketch.length), this.expected) !== 0)
+      throw failure(`the ${sketch.isDense ? "dense" : "sparse"} encoding has wrong registers`);
+  }
 }
 
-function checkEstimate(count: number, one: Sketch, other: Sketch): void {
-  const found = estimate(registersOf(one.buffer, one.length));
-  if (found !== estimate(registersOf(other.buffer, other.length)))
-    throw failed("dense/sparse disagree");
-  const error = Math.abs(count - Number(found));
-  // A collision among ten elements is more likely than the standard error suggests.
-  if (error > Math.ceil(count === 10 ? 1 : errorMax * count))
-    throw failed(`Too big error. card:${count} abserr:${error}`);
+/**
+ * Gives the dense encoding arbitrary ranks, including those that hashes almost never produce. The
+ * commands of a script share one random sequence, so the number of draws is part of the log format.
+ */
+function checkRanks(keyspace: Keyspace): void {
+  const ranks = Uint8Array.from({ length: registerCount }, () => keyspace.random(64));
+  const first = keyspace.random(2 ** 32);
+  const trial = new Trial(0);
+  for (let n = 0; n < registerCount; n++) trial.raise((first + n) % registerCount, ranks[n]);
+  trial.compare();
 }
 
-function checkEstimates(keyspace: Keyspace): void {
-  const dense = denseSketch();
-  const sparse = new Sketch();
-  sparse.open(null, keyspace.limits.hyperLogLogSparse);
-  const element = Buffer.alloc(8);
-  element.writeUInt32LE(keyspace.random(2 ** 32), 4);
-  for (let count = 1, next = 1; count <= elementsMax; count++) {
-    element.writeUInt32LE(count);
-    const place = placeOf(element, 0, element.length);
-    const register = place % registerCount;
-    const rank = Math.floor(place / registerCount);
-    dense.raise(register, rank);
-    sparse.raise(register, rank);
-    if (count !== next) continue;
-    checkEstimate(count, dense, sparse);
-    next *= 10;
+/** Counts consecutive integers, through the change from the sparse to the dense encoding. */
+function checkCounting(sparseLimit: number): void {
+  const trial = new Trial(sparseLimit);
+  const element = Buffer.alloc(4);
+  let added = 0;
+  for (const count of checkedCounts) {
+    for (; added < count; added++) {
+      element.writeUInt32BE(added);
+      const place = placeOf(element, 0, element.length);
+      trial.raise(place % registerCount, Math.floor(place / registerCount));
+    }
+    trial.compare();
+    const estimated = Number(estimate(trial.expected));
+    if (Math.abs(estimated - count) > count * relativeErrorMax)
+      throw failure(`${count} elements were counted as ${estimated}`);
   }
 }
 
@@ -73,16 +89,15 @@ export const pfselftest = defineCommand<null>({
   keys: { first: 0, last: 0, step: 0 },
   group: "hyperloglog",
   since: "2.8.9",
+  isSystem: true,
   summary: "Checks the HyperLogLog code with generated elements",
   complexity: "O(generated elements)",
-  isSystem: true,
   parse: () => null,
   run({ keyspace }, _, reply) {
-    keyspace.budget.pay(
-      raisingUnits(null, elementsMax, keyspace.limits.hyperLogLogSparse) + 100 * registerCount,
-    );
-    checkRegisters(keyspace);
-    checkEstimates(keyspace);
+    const sparseLimit = keyspace.limits.hyperLogLogSparse;
+    keyspace.budget.pay(raisingUnits(null, elementCount, sparseLimit) + 100 * registerCount);
+    checkRanks(keyspace);
+    checkCounting(Math.min(sparseLimit, sparseLimitMax));
     reply.ok();
   },
 });

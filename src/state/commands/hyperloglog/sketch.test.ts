@@ -1,7 +1,7 @@
 // Goal: a HyperLogLog counts correctly in both encodings, and a change of the encoding keeps every
 // register.
 // Method: known hashes; random registers against a plain array; the self-test.
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { ValueReply } from "../../../resp/values.ts";
 import { Args } from "../args.ts";
 import { runCommand } from "../dispatch.ts";
@@ -83,4 +83,26 @@ test("hyperloglog: PFSELFTEST succeeds", () => {
     runCommand(pfselftest, { keyspace, db: keyspace.database(0) }, Args.of(), reply);
     expect(reply.take()).toBe("OK");
   }
+});
+
+test("hyperloglog: the price and the random draws of PFSELFTEST are frozen", () => {
+  const keyspace = new OracleKeyspace();
+  const pay = vi.spyOn(keyspace.budget, "pay");
+  let draws = 0;
+  keyspace.random = (bound) => draws++ % bound;
+  pfselftest.run({ keyspace, db: keyspace.database(0) }, null, new ValueReply());
+  expect([pay.mock.calls, draws]).toEqual([[[78_638_400]], registerCount + 1]);
+});
+
+test("hyperloglog: PFSELFTEST notices a sketch that loses a change", () => {
+  const keyspace = new OracleKeyspace();
+  const context = { keyspace, db: keyspace.database(0) };
+  const { raise } = Sketch.prototype;
+  const broken = vi.spyOn(Sketch.prototype, "raise");
+  onTestFinished(() => broken.mockRestore());
+  keyspace.random = () => 1;
+  broken.mockImplementation(function (this: Sketch, register, rank) {
+    return register === 7 || raise.call(this, register, rank);
+  });
+  expect(() => pfselftest.run(context, null, new ValueReply())).toThrow("TESTFAILED the dense");
 });

@@ -2,48 +2,88 @@
  * LZF, the compression in DUMP payloads (LibLZF 3.6 by Marc Lehmann, "very fast", 2^16 slots). A
  * control byte n below 32 is followed by n + 1 literal bytes. From 32 on it starts a
  * back-reference: the upper 3 bits are the length (7: add the next byte), the rest is the distance.
+ *
+ * Hazard: scripts can store the result of DUMP, so the compressed bytes are part of the log format.
+ * They equal those of Redis, which dictates LibLZF's greedy parse, hash function and limits.
  * @module
  */
-const slots = 1 << 16;
 const literalsMax = 32;
-const distanceMax = 1 << 13;
+const referenceMin = 3;
 const referenceMax = 264;
-
-const slotOf = (hash: number): number => ((hash >>> 8) - hash * 5) & (slots - 1);
+const distanceMax = 8192;
+/** No back-reference begins in this many bytes at the end of the input. */
+const tailBytes = 2;
 
 /**
- * Positions of recent sequences, by their hashes. All inputs share the table, because clearing it
- * takes longer than a short input. Each input counts its positions from `used` on.
+ * For each hash of three bytes, the latest position that was entered. Positions count through the
+ * inputs of all calls, so that those of earlier calls can be ignored without clearing the table.
  */
-const table = new Int32Array(slots);
-let used = 0;
+const dictionary = new Int32Array(2 ** 16);
+let positionsUsed = 0;
 
-const hashAt = (input: Uint8Array, at: number): number =>
+/** Reserves positions for an input. @returns the first one, which no entry exceeds. */
+function reservePositions(count: number): number {
+  if (positionsUsed + count >= 2 ** 30) {
+    dictionary.fill(0);
+    positionsUsed = 0;
+  }
+  positionsUsed += count;
+  return positionsUsed - count;
+}
+
+const tripleAt = (input: Uint8Array, at: number): number =>
   (input[at] << 16) | (input[at + 1] << 8) | input[at + 2];
 
-/** Length of the match of two positions whose first three bytes are equal. */
-function matchLength(input: Uint8Array, earlier: number, at: number, end: number): number {
-  // LibLZF stops two bytes early, but compares the first 19 bytes without checking the end.
-  const bound = Math.min(end - at - 2, referenceMax);
-  const lengthMax = bound > 16 ? Math.max(bound, 19) : bound;
-  let length = 3;
-  while (length < lengthMax && input[earlier + length] === input[at + length]) length++;
+const slotOf = (triple: number): number => ((triple >>> 8) - 5 * triple) & 0xffff;
+
+/** The length of the back-reference from `at` to `source`, whose first three bytes agree. */
+function referenceLength(input: Uint8Array, source: number, at: number, end: number): number {
+  const available = end - tailBytes - at;
+  const lengthMax = available === 17 || available === 18 ? 19 : Math.min(available, referenceMax);
+  let length = referenceMin;
+  while (length < lengthMax && input[source + length] === input[at + length]) length++;
   return length;
 }
 
-/** The number that turns a position of this input into a value of `table`. */
-function baseFor(start: number, end: number): number {
-  if (used + end - start >= 2 ** 30) {
-    table.fill(0);
-    used = 0;
+const literalBytes = (count: number): number => count + Math.ceil(count / literalsMax);
+
+/** Writes `input[start, end)` as runs of literals. @returns the offset after them. */
+function putLiterals(
+  input: Uint8Array,
+  start: number,
+  end: number,
+  output: Uint8Array,
+  from: number,
+): number {
+  let to = from;
+  for (let at = start; at < end; ) {
+    const runEnd = Math.min(at + literalsMax, end);
+    output[to++] = runEnd - at - 1;
+    while (at < runEnd) output[to++] = input[at++];
   }
-  used += end - start;
-  return used - end + 1;
+  return to;
+}
+
+/** Writes a back-reference of two or three bytes. @returns the offset after it. */
+function putReference(length: number, distance: number, output: Uint8Array, from: number): number {
+  const code = Math.min(length - 2, 7);
+  let to = from;
+  output[to++] = (code << 5) | ((distance - 1) >> 8);
+  if (code === 7) output[to++] = length - 9;
+  output[to++] = distance - 1;
+  return to;
+}
+
+/** How many bytes must remain free after an output that ends with this many literals. */
+function spareBytes(literals: number): number {
+  if (literals === 0) return 4;
+  if (literals === 1) return 2;
+  return literals % literalsMax === 1 ? 0 : 1;
 }
 
 /**
- * Compresses input[start, end) to output[from, to).
- * @returns the offset after the result; -1 if it does not fit.
+ * Compresses `input[start, end)` into `output[from, to)`.
+ * @returns the offset after the result, or -1 if it does not fit with `spareBytes` left.
  */
 export function lzfCompress(
   input: Uint8Array,
@@ -53,45 +93,33 @@ export function lzfCompress(
   from: number,
   to: number,
 ): number {
-  const base = baseFor(start, end);
-  // The control byte of the open run of literals is at `run`.
-  let ip = start;
-  let op = from + 1;
-  let run = from;
-  while (ip < end) {
-    let earlier = -1;
-    if (ip < end - 2) {
-      const hash = hashAt(input, ip);
-      const at = table[slotOf(hash)] - base;
-      table[slotOf(hash)] = base + ip;
-      if (at > start && at < ip && ip - at <= distanceMax && hashAt(input, at) === hash)
-        earlier = at;
-      if (op + (earlier < 0 ? 0 : op === run + 1 ? 3 : 4) >= to) return -1;
-    } else if (ip === Math.max(start, end - 2) && op + 3 > to) return -1;
-    if (earlier < 0) {
-      output[op++] = input[ip++];
-      if (op - run <= literalsMax) continue;
-      output[run] = literalsMax - 1;
-      run = op++;
+  if (start === end) return from;
+  const shift = reservePositions(end - start) - start;
+  let written = from;
+  /** The literals from here to `at` have not been written yet. */
+  let pending = start;
+  for (let at = start; at < end - tailBytes; ) {
+    const triple = tripleAt(input, at);
+    const slot = slotOf(triple);
+    const source = dictionary[slot] - shift;
+    dictionary[slot] = at + shift;
+    // The first byte of the input is never a source.
+    if (source <= start || at - source > distanceMax || tripleAt(input, source) !== triple) {
+      at++;
       continue;
     }
-    const distance = ip - earlier - 1;
-    const coded = matchLength(input, earlier, ip, end) - 2;
-    if (op === run + 1) op--;
-    else output[run] = op - run - 2;
-    output[op++] = (distance >> 8) | (Math.min(coded, 7) << 5);
-    if (coded >= 7) output[op++] = coded - 7;
-    output[op++] = distance & 0xff;
-    run = op++;
-    ip += coded + 2;
-    if (ip > end - 2 && op + 3 > to) return -1;
-    if (ip >= end - 2) continue;
-    table[slotOf(hashAt(input, ip - 2))] = base + ip - 2;
-    table[slotOf(hashAt(input, ip - 1))] = base + ip - 1;
+    if (written + literalBytes(at - pending) + 3 > to) return -1;
+    const length = referenceLength(input, source, at, end);
+    written = putLiterals(input, pending, at, output, written);
+    written = putReference(length, at - source, output, written);
+    at += length;
+    pending = at;
+    // Of the positions within a back-reference, only the last two are entered.
+    for (let inner = at - 2; inner < at && at < end - tailBytes; inner++)
+      dictionary[slotOf(tripleAt(input, inner))] = inner + shift;
   }
-  if (op === run + 1) return run;
-  output[run] = op - run - 2;
-  return op;
+  if (written + literalBytes(end - pending) + spareBytes(end - pending) > to) return -1;
+  return putLiterals(input, pending, end, output, written);
 }
 
 /** Decompresses to exactly `length` bytes. Null if the input is invalid. */

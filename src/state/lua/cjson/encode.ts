@@ -1,8 +1,13 @@
 /**
- * `cjson.encode`.
+ * `cjson.encode`, as the manual of lua-cjson 2.1.0 describes it, with the error texts of Redis.
+ *
+ * A table is an array if its metatable says so, or if it has keys and all are positive integers.
+ * Holes become null. Any other table is an object, in the order of `next`. No metamethod is called.
+ *
+ * Hazard: every call of `lua.api` consumes fuel, like the explicit charges. Adding or removing one
+ * changes the price of a script, even if it looks redundant, and so needs a new feature level.
  * @module
  */
-
 import { luaType } from "../api.ts";
 import { ByteCollector } from "../byte-collector.ts";
 import type { HostFunction } from "../host-functions.ts";
@@ -10,207 +15,196 @@ import type { LuaInstance } from "../instance.ts";
 import { luaPrice } from "../prices.ts";
 import { arrayMark, depthMax, digitsMax, type JsonOptions } from "./options.ts";
 
-const quote = 34;
-/** The longest escape sequence for one byte is "\u001f". */
-const escapedBytesMax = 6;
-/** Long strings are encoded in chunks. */
-const partBytes = 4096;
+/** Stack indices. While `lua_next` visits a table, its key lies below the value. */
+const top = -1;
+const key = -2;
+/** The stack slots that a table needs while it is open. */
+const tableSlots = 3;
+/** Stands for the length of a table that is not an array. */
+const asObject = -1;
 
-/** The escape sequence for each byte, or null for bytes that are written unchanged. */
-const escapes: readonly (string | null)[] = Array.from({ length: 256 }, (_, byte) => {
-  const short: Record<number, string> = {
-    8: "\\b",
-    9: "\\t",
-    10: "\\n",
-    12: "\\f",
-    13: "\\r",
-    34: '\\"',
-    47: "\\/",
-    92: "\\\\",
-  };
-  if (short[byte] !== undefined) return short[byte];
-  return byte < 32 || byte === 127 ? `\\u${byte.toString(16).padStart(4, "0")}` : null;
+const quote = 0x22;
+const comma = 0x2c;
+const colon = 0x3a;
+
+/** The escape of each byte, or "" if it needs none. RFC 8259, section 7, plus `/` and DEL. */
+const escapes = Array.from({ length: 256 }, (_, byte) => {
+  if (byte === 0x2f) return "\\/";
+  if (byte === 0x7f) return "\\u007f";
+  const escaped = JSON.stringify(String.fromCharCode(byte)).slice(1, -1);
+  return escaped.length > 1 ? escaped : "";
 });
+const escapeLengths = Uint8Array.from(escapes, ({ length }) => length);
+const escapeBytesMax = 6;
+/** Space is reserved for this many bytes of a string at a time. */
+const pieceBytes = 4096;
 
-class JsonEncoder {
-  readonly out = new ByteCollector();
+/** Appends `source[start, end)` with escapes. */
+function putEscaped(out: ByteCollector, source: Buffer, start: number, end: number): void {
+  out.need((end - start) * escapeBytesMax);
+  const { buffer } = out;
+  let { at } = out;
+  for (let from = start; from < end; from++) {
+    const byte = source[from];
+    const length = escapeLengths[byte];
+    if (length === 0) buffer[at++] = byte;
+    else for (let n = 0; n < length; n++) buffer[at++] = escapes[byte].charCodeAt(n);
+  }
+  out.at = at;
+}
+
+/** One call of `cjson.encode`. Its methods leave the stack as they found it. */
+class Encoding {
   private readonly lua: LuaInstance;
-  private readonly options: () => JsonOptions;
+  private readonly L: number;
+  private readonly options: JsonOptions;
+  private readonly out: ByteCollector;
+  private openTables = 0;
 
-  constructor(lua: LuaInstance, options: () => JsonOptions) {
+  constructor(lua: LuaInstance, L: number, options: JsonOptions, out: ByteCollector) {
     this.lua = lua;
+    this.L = L;
     this.options = options;
+    this.out = out;
   }
 
-  private refuse(L: number, index: number, reason: string): never {
-    const { api } = this.lua;
-    const type = this.lua.constantAt(api.lua_typename(L, api.lua_type(L, index)));
-    return this.lua.raise(L, `Cannot serialise ${type}: ${reason}`);
+  /** Writes the value at the top of the stack. */
+  putValue(): void {
+    const { lua, L, out } = this;
+    const type = lua.api.lua_type(L, top);
+    if (type === luaType.table) this.putTable();
+    else if (type === luaType.string) this.putString(top);
+    else if (type === luaType.number) out.text(this.numberAt(top));
+    else if (type === luaType.boolean) out.text(lua.api.lua_toboolean(L, top) ? "true" : "false");
+    else if (type === luaType.nil || this.isNull()) out.text("null");
+    else this.refuse(top, "type not supported");
   }
 
-  /** Encodes the value on top of the stack, and leaves it there. */
-  value(L: number, depth: number): void {
-    const { api } = this.lua;
-    switch (api.lua_type(L, -1)) {
-      case luaType.string:
-        this.string(L, -1);
-        break;
-      case luaType.number:
-        this.number(L, -1);
-        break;
-      case luaType.boolean:
-        this.out.text(api.lua_toboolean(L, -1) === 0 ? "false" : "true");
-        break;
-      case luaType.nil:
-        this.out.text("null");
-        break;
-      case luaType.table:
-        this.table(L, depth + 1);
-        break;
-      default:
-        // A null pointer is `cjson.null`.
-        if (this.lua.isType(L, -1, "lightUserdata") && api.lua_touserdata(L, -1) === 0)
-          this.out.text("null");
-        else this.refuse(L, -1, "type not supported");
-    }
+  /** True for `cjson.null`. */
+  private isNull(): boolean {
+    const { lua, L } = this;
+    return lua.isType(L, top, "lightUserdata") && lua.api.lua_touserdata(L, top) === 0;
   }
 
-  private string(L: number, index: number): void {
+  private putString(index: number): void {
     const { lua, out } = this;
-    const from = lua.stringAt(L, index);
-    const to = from + lua.length;
-    // The bytes are escaped one by one, which costs far more than a copy.
+    const start = lua.stringAt(this.L, index);
+    const end = start + lua.length;
     lua.charge(lua.length >> 2);
     out.byte(quote);
-    for (let part = from; part < to; part += partBytes)
-      this.part(part, Math.min(part + partBytes, to));
+    for (let at = start; at < end; at += pieceBytes)
+      putEscaped(out, lua.bytes, at, Math.min(at + pieceBytes, end));
     out.byte(quote);
   }
 
-  private part(from: number, to: number): void {
-    const { out } = this;
-    out.need((to - from) * escapedBytesMax);
-    const { buffer } = out;
-    const { bytes } = this.lua;
-    let { at } = out;
-    for (let n = from; n < to; n++) {
-      const byte = bytes[n];
-      const escaped = escapes[byte];
-      if (escaped === null) buffer[at++] = byte;
-      else for (let k = 0; k < escaped.length; k++) buffer[at++] = escaped.charCodeAt(k);
-    }
-    out.at = at;
-  }
-
-  private number(L: number, index: number): void {
-    const { lua, out } = this;
+  /** With fewer digits than Lua's own, a number is rounded first, and then printed as by Lua. */
+  private numberAt(index: number): string {
+    const { lua, L } = this;
+    const { digits, encodesInvalid } = this.options;
     const value = lua.api.lua_tonumber(L, index);
-    const { encodesInvalid, digits } = this.options();
-    if (!Number.isFinite(value) && encodesInvalid !== true) {
-      if (encodesInvalid === false) this.refuse(L, index, "must not be NaN or Inf");
-      out.text("null");
-    } else if (Number.isNaN(value)) out.text("nan");
-    else if (Number.isInteger(value) && Math.abs(value) < 10 ** digits && !Object.is(value, -0))
-      out.text(String(value));
-    else out.text(this.rounded(L, value, digits));
+    const isExact = Number.isInteger(value) && Math.abs(value) < 10 ** digits;
+    if (isExact && !Object.is(value, -0)) return String(value);
+    if (Number.isFinite(value) || encodesInvalid === true) {
+      // The sign of a NaN depends on the CPU.
+      if (Number.isNaN(value)) return "nan";
+      return lua.numberText(L, digits < digitsMax ? Number(value.toPrecision(digits)) : value);
+    }
+    return encodesInvalid === null ? "null" : this.refuse(index, "must not be NaN or Inf");
   }
 
-  private rounded(L: number, value: number, digits: number): string {
-    return this.lua.numberText(L, digits < digitsMax ? Number(value.toPrecision(digits)) : value);
-  }
-
-  private table(L: number, depth: number): void {
-    const { lua } = this;
-    if (
-      depth > Math.min(this.options().encodeDepth, depthMax) ||
-      lua.api.lua_checkstack(L, 3) === 0
-    )
-      lua.raise(L, `Cannot serialise, excessive nesting (${depth})`);
+  private putTable(): void {
+    const { lua, L } = this;
+    const isTooDeep = ++this.openTables > Math.min(this.options.encodeDepth, depthMax);
+    if (isTooDeep || lua.api.lua_checkstack(L, tableSlots) === 0)
+      lua.raise(L, `Cannot serialise, excessive nesting (${this.openTables})`);
     lua.enter();
-    const isMarked = this.isMarked(L);
-    const length = isMarked ? lua.api.lua_objlen(L, -1) : this.arrayLength(L);
-    if (length > 0 || isMarked) this.array(L, length, depth);
-    else this.object(L, depth);
+    const length = this.isMarked() ? lua.api.lua_objlen(L, top) : this.lengthByKeys();
+    if (length === asObject) this.putMembers();
+    else this.putElements(length);
     lua.leave();
+    this.openTables--;
   }
 
-  private isMarked(L: number): boolean {
-    const { lua } = this;
-    if (lua.api.lua_getmetatable(L, -1) === 0) return false;
-    lua.pushRaw(L, -1, arrayMark);
-    const isMarked = lua.api.lua_toboolean(L, -1) !== 0;
+  private isMarked(): boolean {
+    const { lua, L } = this;
+    if (lua.api.lua_getmetatable(L, top) === 0) return false;
+    lua.pushRaw(L, top, arrayMark);
+    const isMarked = lua.api.lua_toboolean(L, top) !== 0;
     lua.pop(L, 2);
     return isMarked;
   }
 
-  /**
-   * Returns the highest index if all keys are positive integers, -1 if there are other keys, or 0
-   * if the table is empty.
-   */
-  private arrayLength(L: number): number {
-    const { lua } = this;
-    const { api } = lua;
+  /** The greatest key of a table that qualifies as an array, or else `asObject`. */
+  private lengthByKeys(): number {
+    const { lua, L } = this;
+    const { sparseRatio, sparseSafe, convertsSparse } = this.options;
     let length = 0;
-    let items = 0;
-    api.lua_pushnil(L);
-    while (api.lua_next(L, -2) !== 0) {
+    let count = 0;
+    for (lua.api.lua_pushnil(L); lua.api.lua_next(L, -2) !== 0; count++) {
       lua.charge(luaPrice.codedValue);
-      const key = lua.isType(L, -2, "number") ? api.lua_tonumber(L, -2) : 0;
-      if (!(key > 0 && Number.isInteger(key))) {
-        lua.pop(L, 2);
-        return -1;
-      }
-      length = Math.max(length, key);
-      items++;
-      lua.pop(L);
+      const index = lua.isType(L, key, "number") ? lua.api.lua_tonumber(L, key) : 0;
+      const isIndex = Number.isInteger(index) && index > 0;
+      lua.pop(L, isIndex ? 1 : 2);
+      if (!isIndex) return asObject;
+      length = Math.max(length, index);
     }
-    const { sparseRatio, sparseSafe, convertsSparse } = this.options();
-    if (sparseRatio === 0 || length <= items * sparseRatio || length <= sparseSafe) return length;
-    return convertsSparse ? -1 : this.refuse(L, -1, "excessively sparse array");
+    if (count === 0) return asObject;
+    if (sparseRatio === 0 || length <= Math.max(sparseSafe, count * sparseRatio)) return length;
+    return convertsSparse ? asObject : this.refuse(top, "excessively sparse array");
   }
 
-  private array(L: number, length: number, depth: number): void {
-    const { lua, out } = this;
+  private putElements(length: number): void {
+    const { lua, L, out } = this;
     out.text("[");
-    for (let n = 1; n <= length; n++) {
-      if (n > 1) out.text(",");
+    for (let index = 1; index <= length; index++) {
       lua.charge(luaPrice.codedValue);
-      lua.api.lua_rawgeti(L, -1, n);
-      this.value(L, depth);
+      if (index > 1) out.byte(comma);
+      lua.api.lua_rawgeti(L, top, index);
+      this.putValue();
       lua.pop(L);
     }
     out.text("]");
   }
 
-  private object(L: number, depth: number): void {
-    const { lua, out } = this;
-    let comma = "";
+  private putMembers(): void {
+    const { lua, L, out } = this;
     out.text("{");
     lua.api.lua_pushnil(L);
-    while (lua.api.lua_next(L, -2) !== 0) {
-      out.text(comma);
-      comma = ",";
-      if (lua.isType(L, -2, "string")) this.string(L, -2);
-      else if (lua.isType(L, -2, "number")) {
-        out.text('"');
-        this.number(L, -2);
-        out.text('"');
-      } else this.refuse(L, -2, "table key must be a number or string");
-      out.text(":");
-      this.value(L, depth);
+    for (let count = 0; lua.api.lua_next(L, -2) !== 0; count++) {
+      if (count > 0) out.byte(comma);
+      this.putKey();
+      out.byte(colon);
+      this.putValue();
       lua.pop(L);
     }
     out.text("}");
   }
+
+  private putKey(): void {
+    const { lua, L, out } = this;
+    if (lua.isType(L, key, "string")) this.putString(key);
+    else if (lua.isType(L, key, "number")) {
+      out.byte(quote);
+      out.text(this.numberAt(key));
+      out.byte(quote);
+    } else this.refuse(key, "table key must be a number or string");
+  }
+
+  private refuse(index: number, reason: string): never {
+    const { lua, L } = this;
+    const type = lua.constantAt(lua.api.lua_typename(L, lua.api.lua_type(L, index)));
+    return lua.raise(L, `Cannot serialise ${type}: ${reason}`);
+  }
 }
 
+/** @param options - Returns the settings of the current run. */
 export function encodeFunction(lua: LuaInstance, options: () => JsonOptions): HostFunction {
-  const encoder = new JsonEncoder(lua, options);
+  const out = new ByteCollector();
   return (L) => {
     if (lua.api.lua_gettop(L) !== 1) lua.raiseArgument(L, 1, "expected 1 argument");
-    encoder.out.begin();
-    encoder.value(L, 0);
-    encoder.out.push(lua, L);
+    out.begin();
+    new Encoding(lua, L, options(), out).putValue();
+    out.push(lua, L);
     return 1;
   };
 }

@@ -12,16 +12,6 @@ import { childrenOf, isTextNode, type QueryNode } from "./syntax-tree.ts";
 import type { FieldTerms } from "./term-expansion.ts";
 import { WordPositions } from "./word-positions.ts";
 
-function smallestDistance(ones: readonly number[], others: readonly number[]): number {
-  let smallest = Infinity;
-  for (let one = 0, other = 0; smallest > 1 && one < ones.length && other < others.length; ) {
-    smallest = Math.min(smallest, Math.abs(ones[one] - others[other]));
-    if (ones[one] < others[other]) one++;
-    else other++;
-  }
-  return smallest;
-}
-
 function wordsIn(matcher: Matcher, node: QueryNode): readonly FieldTerms[] {
   if (node.kind === "not") return [];
   const words = isTextNode(node)
@@ -55,6 +45,25 @@ function alternativeCounts(matcher: Matcher, root: QueryNode, docs: BitSet): Flo
     for (const doc of matching) counts[doc]++;
   }
   return counts;
+}
+
+/**
+ * The smallest distance between two words, given their positions in ascending order. The text is
+ * read from its start, and only until the words are adjacent or coincide, so the result can be 1
+ * although they share a later position.
+ */
+export function smallestDistance(ones: readonly number[], others: readonly number[]): number {
+  let smallest = Number.POSITIVE_INFINITY;
+  let after = 0;
+  for (const position of ones) {
+    // The nearest of the others are the two on either side of this position.
+    while (after < others.length && others[after] < position) after++;
+    if (after > 0) smallest = Math.min(smallest, position - others[after - 1]);
+    if (smallest > 1 && after < others.length)
+      smallest = Math.min(smallest, others[after] - position);
+    if (smallest <= 1) break;
+  }
+  return smallest;
 }
 
 /** Applies the penalty to the scores of `docs`. @throws OverBudget */
