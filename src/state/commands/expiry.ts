@@ -21,6 +21,10 @@ export const unitPx: ExpireUnit = { seconds: false, absolute: false };
 export const unitExat: ExpireUnit = { seconds: true, absolute: true };
 export const unitPxat: ExpireUnit = { seconds: false, absolute: true };
 
+/** The units of the options that take a time, by keyword. */
+export const expireUnits = { ex: unitEx, px: unitPx, exat: unitExat, pxat: unitPxat } as const;
+export const expireKeywords = ["ex", "px", "exat", "pxat"] as const;
+
 /**
  * Converts to milliseconds since 1970, within the safe integers. The result may be negative.
  * @throws CommandError if the time exceeds 64 bits.

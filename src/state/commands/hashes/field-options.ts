@@ -5,8 +5,9 @@
 import { keptExpiry } from "../../keyspace/collections.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { Args } from "../args.ts";
+import { type Clause, type Clauses, clausesFor, OptionReader } from "../clauses.ts";
 import { syntaxError } from "../errors.ts";
-import { unitEx, unitExat, unitPx, unitPxat } from "../expiry.ts";
+import { expireKeywords, expireUnits } from "../expiry.ts";
 import {
   type FieldRange,
   fieldsAt,
@@ -17,59 +18,91 @@ import {
 } from "./named-fields.ts";
 
 interface FieldOptions {
-  readonly range: FieldRange;
+  range: FieldRange;
   /**
    * In ms since 1970. It is 0 for PERSIST, `keptExpiry` for KEEPTTL, and null if no expiry option
    * was given.
    */
-  readonly expireAt: number | null;
+  expireAt: number | null;
   /** FXX: true. FNX: false. */
-  readonly mustExist: boolean | null;
+  mustExist: boolean | null;
   /** The same for the key, with Valkey's XX and NX. */
-  readonly keyMustExist: boolean | null;
+  keyMustExist: boolean | null;
 }
 
-const units = Object.entries({ ex: unitEx, px: unitPx, exat: unitExat, pxat: unitPxat });
+/** The options so far, and the time to which EX and PX refer. */
+interface Draft extends FieldOptions {
+  readonly nowMs: number;
+}
 
 /** The syntax of the four options that take a time. */
 export const timeOptions =
   "seconds:integer=EX|milliseconds:integer=PX|unix-time-seconds:unix-time=EXAT|" +
   "unix-time-milliseconds:unix-time=PXAT";
 
-/** @throws CommandError */
+const noFields: FieldRange = { first: 0, end: 0 };
+
+const onlyOneOf = (keywords: string) => () =>
+  new CommandError(`ERR Only one of ${keywords} arguments can be specified`);
+
+/** The four options that take a time, and their alternative `keyword`, which stands for `fixed`. */
+function expiryClauses(command: string, keyword: string, fixed: number): Clauses<Draft> {
+  const conflict = onlyOneOf(`EX, PX, EXAT, PXAT or ${keyword.toUpperCase()}`);
+  const timed: Clauses<Draft> = clausesFor(expireKeywords, (unit) => ({
+    group: "expiry",
+    conflict,
+    hasOperand: true,
+    incomplete: () => new CommandError("ERR missing expire time"),
+    store(draft, at, args) {
+      draft.expireAt = fieldTime(args, at, expireUnits[unit], draft.nowMs, command);
+    },
+  }));
+  return {
+    ...timed,
+    [keyword]: { group: "expiry", conflict, store: (draft) => (draft.expireAt = fixed) },
+  };
+}
+
+/** @param width - Arguments per field. */
+const fieldsClause = (width: 1 | 2): Clause<Draft> => ({
+  conflict: repeatedFields,
+  hasOperand: true,
+  incomplete: () => new CommandError("ERR wrong number of arguments"),
+  store(draft, at, args) {
+    draft.range = fieldsAt(args, at - 1, width, "ERR invalid number of fields");
+  },
+  end: ({ range }) => range.end,
+});
+
+const fieldCondition = { group: "field", conflict: onlyOneOf("FXX or FNX") };
+const keyCondition = { group: "key", conflict: syntaxError, repeats: true };
+
+const readers = {
+  hgetex: new OptionReader<Draft>(
+    { ...expiryClauses("hgetex", "persist", 0), fields: fieldsClause(1) },
+    unknownArgument,
+  ),
+  hsetex: new OptionReader<Draft>(
+    {
+      ...expiryClauses("hsetex", "keepttl", keptExpiry),
+      fields: fieldsClause(2),
+      fxx: { ...fieldCondition, store: (draft) => (draft.mustExist = true) },
+      fnx: { ...fieldCondition, store: (draft) => (draft.mustExist = false) },
+      xx: { ...keyCondition, store: (draft) => (draft.keyMustExist = true) },
+      nx: { ...keyCondition, store: (draft) => (draft.keyMustExist = false) },
+    },
+    unknownArgument,
+  ),
+};
+
+/** Reads everything after the key. Only XX and NX may be repeated. @throws CommandError */
 export function fieldOptions(
   args: Args,
   nowMs: number,
-  command: "hgetex" | "hsetex",
+  command: keyof typeof readers,
 ): FieldOptions {
-  const sets = command === "hsetex";
-  const timeless = sets ? "keepttl" : "persist";
-  const onlyOne = (names: string) =>
-    new CommandError(`ERR Only one of ${names} arguments can be specified`);
-  let range: FieldRange | null = null;
-  let expireAt: number | null = null;
-  let mustExist: boolean | null = null;
-  let keyMustExist: boolean | null = null;
-  for (let at = 1; at < args.count; at++) {
-    const unit = units.find(([name]) => args.is(at, name))?.[1];
-    if (args.is(at, "fields")) {
-      if (range !== null) throw repeatedFields();
-      if (at + 1 >= args.count) throw new CommandError("ERR wrong number of arguments");
-      range = fieldsAt(args, at, sets ? 2 : 1, "ERR invalid number of fields");
-      at = range.end - 1;
-    } else if (unit !== undefined || args.is(at, timeless)) {
-      if (expireAt !== null) throw onlyOne(`EX, PX, EXAT, PXAT or ${timeless.toUpperCase()}`);
-      if (unit === undefined) expireAt = sets ? keptExpiry : 0;
-      else if (++at < args.count) expireAt = fieldTime(args, at, unit, nowMs, command);
-      else throw new CommandError("ERR missing expire time");
-    } else if (sets && (args.is(at, "fxx") || args.is(at, "fnx"))) {
-      if (mustExist !== null) throw onlyOne("FXX or FNX");
-      mustExist = args.is(at, "fxx");
-    } else if (sets && (args.is(at, "xx") || args.is(at, "nx"))) {
-      if (keyMustExist === args.is(at, "nx")) throw syntaxError();
-      keyMustExist = args.is(at, "xx");
-    } else throw unknownArgument(args, at);
-  }
-  if (range === null) throw missingFields();
-  return { range, expireAt, mustExist, keyMustExist };
+  const draft = { nowMs, range: noFields, expireAt: null, mustExist: null, keyMustExist: null };
+  const options = readers[command].read(args, 1, draft);
+  if (options.range === noFields) throw missingFields();
+  return options;
 }

@@ -9,41 +9,53 @@ import type { Reply } from "../../../resp/reply.ts";
 import type { Database } from "../../keyspace/api.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { Group } from "../../keyspace/streams/groups.ts";
-import { type ReferenceRule, References } from "../../keyspace/streams/references.ts";
+import {
+  type ReferenceRule,
+  References,
+  referenceRules,
+} from "../../keyspace/streams/references.ts";
 import type { Stream } from "../../keyspace/streams/stream.ts";
 import type { Args } from "../args.ts";
-import { syntaxError } from "../errors.ts";
+import { clausesFor, OptionReader } from "../clauses.ts";
 import { idsFrom } from "./ids.ts";
-import { ruleAt } from "./trimming.ts";
 
 interface DeleteCall {
   /** Redis checks the ids only if the key and the group exist. */
   readonly args: Args;
-  readonly idsAt: number;
-  readonly count: number;
-  readonly rule: ReferenceRule;
+  idsAt: number;
+  count: number;
+  rule: ReferenceRule;
 }
 
 /** The replies for one id. */
 const outcome = { absent: -1, deleted: 1, referenced: 2 } as const;
 
-/** @param first - Index of the first option. @throws CommandError */
-export function parseDeletion(args: Args, first: number): DeleteCall {
-  let rule: ReferenceRule | undefined;
-  let idsAt = 0;
-  let count = 0;
-  for (let at = first; at < args.count; at++) {
-    if (rule === undefined && ruleAt(args, at) !== undefined) rule = ruleAt(args, at);
-    else if (args.is(at, "ids") && at + 1 < args.count) {
-      count = args.integer(at + 1, "ERR Number of IDs must be a positive integer", 1, 2 ** 63);
-      idsAt = at + 2;
-      if (count > args.count - idsAt)
+const reader = new OptionReader<DeleteCall>({
+  ...clausesFor<ReferenceRule, DeleteCall>(referenceRules, (rule) => ({
+    group: "rule",
+    store: (call) => (call.rule = rule),
+  })),
+  ids: {
+    repeats: true,
+    hasOperand: true,
+    store(call, at, args) {
+      call.idsAt = at + 1;
+      call.count = args.integer(at, "ERR Number of IDs must be a positive integer", 1, 2 ** 63);
+      if (call.count > args.count - call.idsAt)
         throw new CommandError("ERR The `numids` parameter must match the number of arguments");
-      at += 1 + count;
-    } else throw syntaxError();
-  }
-  if (count === 0) throw new CommandError("ERR IDS option is required");
-  return { args, idsAt, count, rule: rule ?? "keepref" };
+    },
+    end: ({ idsAt, count }) => idsAt + count,
+  },
+});
+
+/**
+ * Reads the options from index `first` on. Of several lists of ids, the last one counts.
+ * @throws CommandError
+ */
+export function parseDeletion(args: Args, first: number): DeleteCall {
+  const call = reader.read(args, first, { args, idsAt: 0, count: 0, rule: "keepref" });
+  if (call.count === 0) throw new CommandError("ERR IDS option is required");
+  return call;
 }
 
 /** The reply if the key or the group is absent. */

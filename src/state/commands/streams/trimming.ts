@@ -26,7 +26,7 @@ const twoStrategies =
   "ERR syntax error, MAXLEN and MINID options at the same time are not compatible";
 
 /** The reference policy that argument i selects. */
-export const ruleAt = (args: Args, i: number): ReferenceRule | undefined =>
+const ruleAt = (args: Args, i: number): ReferenceRule | undefined =>
   referenceRules.find((word) => args.is(i, word));
 
 /** Collects the options of one command. */

@@ -10,16 +10,18 @@
 import { CommandError } from "../../keyspace/errors.ts";
 import { noConsumer } from "../../keyspace/streams/groups.ts";
 import type { Args } from "../args.ts";
+import { OptionReader } from "../clauses.ts";
 import { defineCommand } from "../command.ts";
 import { requireDeliveryBudget } from "./delivering.ts";
 import { idsFrom } from "./ids.ts";
 import { groupOrError } from "./lookup.ts";
 
 interface Options {
-  readonly ids: readonly Buffer[];
-  readonly force: boolean;
+  idsAt: number;
+  idCount: number;
+  force: boolean;
   /** The new number of deliveries. */
-  count(deliveries: bigint): bigint;
+  count: (deliveries: bigint) => bigint;
 }
 
 const modes: Readonly<Record<string, Options["count"]>> = {
@@ -28,30 +30,41 @@ const modes: Readonly<Record<string, Options["count"]>> = {
   fatal: () => 2n ** 63n - 1n,
 };
 
-/** @throws CommandError */
+/** Every option may be repeated, and the last one counts. */
+const reader = new OptionReader<Options>(
+  {
+    force: { repeats: true, store: (options) => (options.force = true) },
+    retrycount: {
+      repeats: true,
+      hasOperand: true,
+      store(options, at, args) {
+        const deliveries = args.int64(at);
+        if (deliveries < 0n) throw new CommandError("ERR Invalid RETRYCOUNT value, must be >= 0");
+        options.count = () => deliveries;
+      },
+    },
+    ids: {
+      repeats: true,
+      hasOperand: true,
+      store(options, at, args) {
+        options.idsAt = at + 1;
+        options.idCount = args.integer(at, "ERR numids must be a positive integer", 1, 2 ** 31 - 1);
+        if (options.idCount > args.count - options.idsAt)
+          throw new CommandError("ERR number of IDs doesn't match numids");
+      },
+      end: ({ idsAt, idCount }) => idsAt + idCount,
+    },
+  },
+  (args, at) => new CommandError(`ERR Unrecognized XNACK option '${args.beginningInC(at)}'`),
+);
+
+/** Reads the mode and the options, but does not validate the ids. @throws CommandError */
 function optionsOf(args: Args): Options {
-  let count = Object.entries(modes).find(([word]) => args.is(2, word))?.[1];
-  if (count === undefined) throw new CommandError("ERR mode must be SILENT, FAIL, or FATAL");
-  let idsAt = 0;
-  let idCount = 0;
-  let force = false;
-  for (let at = 3; at < args.count; at++) {
-    const hasValue = at + 1 < args.count;
-    if (hasValue && args.is(at, "ids")) {
-      idCount = args.integer(at + 1, "ERR numids must be a positive integer", 1, 2 ** 31 - 1);
-      idsAt = at + 2;
-      if (idCount > args.count - idsAt)
-        throw new CommandError("ERR number of IDs doesn't match numids");
-      at += 1 + idCount;
-    } else if (hasValue && args.is(at, "retrycount")) {
-      const given = args.int64(++at);
-      if (given < 0n) throw new CommandError("ERR Invalid RETRYCOUNT value, must be >= 0");
-      count = () => given;
-    } else if (args.is(at, "force")) force = true;
-    else throw new CommandError(`ERR Unrecognized XNACK option '${args.beginningInC(at)}'`);
-  }
-  if (idCount === 0) throw new CommandError("ERR syntax error, expected IDS keyword");
-  return { ids: idsFrom(args, idsAt, idCount), force, count };
+  const mode = Object.keys(modes).find((word) => args.is(2, word));
+  if (mode === undefined) throw new CommandError("ERR mode must be SILENT, FAIL, or FATAL");
+  const options = reader.read(args, 3, { idsAt: 0, idCount: 0, force: false, count: modes[mode] });
+  if (options.idCount === 0) throw new CommandError("ERR syntax error, expected IDS keyword");
+  return options;
 }
 
 export const xnack = defineCommand<Args>({
@@ -75,7 +88,8 @@ export const xnack = defineCommand<Args>({
   run({ db }, args, reply) {
     const key = args.bytes(0);
     const group = groupOrError(db, key, args.bytes(1));
-    const { ids, force, count } = optionsOf(args);
+    const { idsAt, idCount, force, count } = optionsOf(args);
+    const ids = idsFrom(args, idsAt, idCount);
     const released = db.budget.reading(() =>
       ids.filter((id) => group.pending(id) !== null || (force && group.stream.has(id))),
     );

@@ -9,7 +9,7 @@ import { CommandError } from "../../keyspace/errors.ts";
 import type { Args } from "../args.ts";
 import { xxh3, xxh3Units } from "../xxh3.ts";
 
-const comparisons = ["ifeq", "ifne", "ifdeq", "ifdne"] as const;
+export const comparisons = ["ifeq", "ifne", "ifdeq", "ifdne"] as const;
 export type Comparison = (typeof comparisons)[number];
 
 const digestLength = 16;

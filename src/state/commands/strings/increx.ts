@@ -12,12 +12,12 @@ import type { Reply } from "../../../resp/reply.ts";
 import type { Database } from "../../keyspace/api.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { Args } from "../args.ts";
+import { clausesFor, OptionReader } from "../clauses.ts";
 import { defineCommand } from "../command.ts";
-import { syntaxError } from "../errors.ts";
 import type { ExpireUnit } from "../expiry.ts";
 import { textMax } from "../long-double.ts";
 import { type BoundedSum, floatSum, integerSum, type Places } from "./bounded-sums.ts";
-import { optionExpireAt, unitAt } from "./options.ts";
+import { optionExpireAt, timeClauses } from "./options.ts";
 
 interface Options extends Places {
   isFloat: boolean;
@@ -33,33 +33,6 @@ interface Parsed {
   readonly sum: BoundedSum;
 }
 
-/** No option may be repeated. */
-function optionsOf(args: Args): Options {
-  const places = { byAt: 0, lowerAt: 0, upperAt: 0, saturates: false, isFloat: false };
-  const expiry = { unit: undefined, timeAt: 0, persist: false, onlyIfLasting: false };
-  const found: Options = { ...places, ...expiry };
-  for (let at = 1; at < args.count; at++) {
-    const has = (word: string): boolean => at + 1 < args.count && args.is(at, word);
-    const unit = unitAt(args, at);
-    const hasExpiry = found.unit !== undefined || found.persist;
-    if (found.byAt === 0 && (has("byint") || has("byfloat"))) {
-      found.isFloat = has("byfloat");
-      found.byAt = ++at;
-      checkIncrement(args, found);
-    } else if (found.lowerAt === 0 && has("lbound")) found.lowerAt = ++at;
-    else if (found.upperAt === 0 && has("ubound")) found.upperAt = ++at;
-    else if (!found.saturates && args.is(at, "saturate")) found.saturates = true;
-    else if (!hasExpiry && !found.onlyIfLasting && args.is(at, "persist")) found.persist = true;
-    else if (!found.onlyIfLasting && !found.persist && args.is(at, "enx"))
-      found.onlyIfLasting = true;
-    else if (!hasExpiry && unit !== undefined) {
-      found.unit = unit;
-      found.timeAt = ++at;
-    } else throw syntaxError();
-  }
-  return found;
-}
-
 const sumOf = (args: Args, options: Options): BoundedSum =>
   options.isFloat ? floatSum(args, options) : integerSum(args, options);
 
@@ -68,8 +41,37 @@ function checkIncrement(args: Args, options: Options): void {
   sumOf(args, { ...options, lowerAt: 0, upperAt: 0 });
 }
 
+/** No option may be repeated. */
+const reader = new OptionReader<Options>({
+  ...clausesFor<string, Options>(["byint", "byfloat"], (keyword) => ({
+    group: "increment",
+    hasOperand: true,
+    store(options, at, args) {
+      options.byAt = at;
+      options.isFloat = keyword === "byfloat";
+      checkIncrement(args, options);
+    },
+  })),
+  lbound: { hasOperand: true, store: (options, at) => (options.lowerAt = at) },
+  ubound: { hasOperand: true, store: (options, at) => (options.upperAt = at) },
+  saturate: { store: (options) => (options.saturates = true) },
+  ...timeClauses(false),
+  persist: { group: "expiry", notAfter: ["enx"], store: (options) => (options.persist = true) },
+  enx: { notAfter: ["persist"], store: (options) => (options.onlyIfLasting = true) },
+});
+
 function parse(args: Args): Parsed {
-  const options = optionsOf(args);
+  const options = reader.read(args, 1, {
+    byAt: 0,
+    isFloat: false,
+    lowerAt: 0,
+    upperAt: 0,
+    saturates: false,
+    unit: undefined,
+    timeAt: 0,
+    persist: false,
+    onlyIfLasting: false,
+  });
   const sum = sumOf(args, options);
   if (options.onlyIfLasting && options.unit === undefined)
     throw new CommandError("ERR ENX flag requires an expiration");

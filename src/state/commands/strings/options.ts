@@ -5,16 +5,9 @@
  */
 
 import type { Args } from "../args.ts";
-import { syntaxError } from "../errors.ts";
-import {
-  type ExpireUnit,
-  positiveExpireAtOf,
-  unitEx,
-  unitExat,
-  unitPx,
-  unitPxat,
-} from "../expiry.ts";
-import { type Comparison, comparisonAt } from "./comparison.ts";
+import { type Clauses, clausesFor, OptionReader } from "../clauses.ts";
+import { type ExpireUnit, expireKeywords, expireUnits, positiveExpireAtOf } from "../expiry.ts";
+import { type Comparison, comparisons } from "./comparison.ts";
 
 export interface StringOptions {
   readonly condition: "nx" | "xx" | undefined;
@@ -30,50 +23,75 @@ export interface StringOptions {
   readonly timeAt: number;
 }
 
-/** The expiry option at this index, if it is followed by a time. */
-export function unitAt(args: Args, at: number): ExpireUnit | undefined {
-  if (at + 1 >= args.count) return undefined;
-  if (args.is(at, "ex")) return unitEx;
-  if (args.is(at, "px")) return unitPx;
-  if (args.is(at, "exat")) return unitExat;
-  return args.is(at, "pxat") ? unitPxat : undefined;
-}
+type Draft = { -readonly [Name in keyof StringOptions]: StringOptions[Name] };
 
-/** @param from - Index of the first option. */
+/** EX, PX, EXAT and PXAT, in the group "expiry". Their operand is left for `optionExpireAt`. */
+export const timeClauses = (repeats: boolean): Clauses<Pick<Draft, "unit" | "timeAt">> =>
+  clausesFor(expireKeywords, (keyword) => {
+    const unit = expireUnits[keyword];
+    return {
+      group: "expiry",
+      repeats,
+      hasOperand: true,
+      store(options, at) {
+        options.unit = unit;
+        options.timeAt = at;
+      },
+    };
+  });
+
+const writeClauses: Clauses<Draft> = {
+  ...timeClauses(true),
+  keepttl: { group: "expiry", repeats: true, store: (options) => (options.keepTtl = true) },
+  nx: { group: "existence", repeats: true, store: (options) => (options.condition = "nx") },
+  xx: { group: "existence", repeats: true, store: (options) => (options.condition = "xx") },
+};
+
+/** NX or XX is refused before a comparison. After one it is accepted, and both then apply. */
+const comparisonClauses: Clauses<Draft> = clausesFor(comparisons, (comparison) => ({
+  group: "comparison",
+  notAfter: ["nx", "xx"],
+  repeats: true,
+  hasOperand: true,
+  store(options, at) {
+    options.comparison = comparison;
+    options.comparedAt = at;
+  },
+}));
+
+const readers = {
+  set: new OptionReader<Draft>({
+    ...writeClauses,
+    ...comparisonClauses,
+    get: { repeats: true, store: (options) => (options.get = true) },
+  }),
+  msetex: new OptionReader(writeClauses),
+  getex: new OptionReader<Draft>({
+    ...timeClauses(true),
+    persist: { group: "expiry", repeats: true, store: (options) => (options.persist = true) },
+  }),
+};
+
+/**
+ * Reads the options from index `from` on, without validating their operands. Of a repeated option,
+ * the last operand counts.
+ * @throws CommandError, which is always a syntax error.
+ */
 export function parseStringOptions(
   args: Args,
   from: number,
-  command: "set" | "msetex" | "getex",
+  command: keyof typeof readers,
 ): StringOptions {
-  const isSet = command !== "getex";
-  let condition: StringOptions["condition"];
-  let comparison: Comparison | undefined;
-  let comparedAt = 0;
-  let get = false;
-  let keepTtl = false;
-  let persist = false;
-  let unit: ExpireUnit | undefined;
-  let timeAt = 0;
-  for (let at = from; at < args.count; at++) {
-    const next = unitAt(args, at);
-    const clash = (unit !== undefined && unit !== next) || keepTtl || persist;
-    // NX and XX may follow a comparison, but may not precede it.
-    const mayCompare = command === "set" && condition === undefined && at + 1 < args.count;
-    const named = mayCompare && next === undefined ? comparisonAt(args, at) : undefined;
-    if (isSet && args.is(at, "nx") && condition !== "xx") condition = "nx";
-    else if (isSet && args.is(at, "xx") && condition !== "nx") condition = "xx";
-    else if (named !== undefined && (comparison ?? named) === named) {
-      comparison = named;
-      comparedAt = ++at;
-    } else if (command === "set" && args.is(at, "get")) get = true;
-    else if (isSet && args.is(at, "keepttl") && unit === undefined) keepTtl = true;
-    else if (!isSet && args.is(at, "persist") && unit === undefined) persist = true;
-    else if (next !== undefined && !clash) {
-      unit = next;
-      timeAt = ++at;
-    } else throw syntaxError();
-  }
-  return { condition, comparison, comparedAt, get, keepTtl, persist, unit, timeAt };
+  return readers[command].read(args, from, {
+    condition: undefined,
+    comparison: undefined,
+    comparedAt: 0,
+    get: false,
+    keepTtl: false,
+    persist: false,
+    unit: undefined,
+    timeAt: 0,
+  });
 }
 
 /** Absolute expiry in ms; undefined if none was given. @throws CommandError */
