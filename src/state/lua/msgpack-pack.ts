@@ -134,22 +134,22 @@ class Packer {
     lua.pop(L);
   }
 
-  /** An array has the keys 1 to `count`. */
+  /**
+   * Counts the pairs of the table on top of the stack, and charges for each of them. The table is
+   * an array if its keys are 1 to n. Any other n distinct positive integers have a greater sum.
+   */
   private shape(L: number): { count: number; isArray: boolean } {
     const { lua } = this;
-    let isArray = true;
-    let greatest = 0;
+    const { api } = lua;
     let count = 0;
-    lua.api.lua_pushnil(L);
-    while (lua.api.lua_next(L, -2) !== 0) {
+    let keySum = 0;
+    for (api.lua_pushnil(L); api.lua_next(L, -2) !== 0; lua.pop(L)) {
       lua.charge(luaPrice.codedValue);
-      const key = lua.isType(L, -2, "number") ? lua.api.lua_tonumber(L, -2) : 0;
-      if (!(key > 0 && Number.isInteger(key))) isArray = false;
-      greatest = Math.max(greatest, key);
+      const key = lua.isType(L, -2, "number") ? api.lua_tonumber(L, -2) : 0;
+      keySum += Number.isInteger(key) && key > 0 ? key : Number.POSITIVE_INFINITY;
       count++;
-      lua.pop(L);
     }
-    return { count, isArray: isArray && greatest === count };
+    return { count, isArray: keySum === (count * (count + 1)) / 2 };
   }
 }
 

@@ -3,6 +3,7 @@
  * @module
  */
 
+import { luaType } from "./api.ts";
 import type { HostFunction } from "./host-functions.ts";
 import type { LuaInstance } from "./instance.ts";
 import { luaPrice } from "./prices.ts";
@@ -49,6 +50,20 @@ class Unpacker {
     this.lua = lua;
   }
 
+  /** Starts at the beginning of the first argument. @returns its length. */
+  open(L: number): number {
+    this.at = this.lua.checkString(L, 1);
+    this.end = this.at + this.lua.length;
+    return this.lua.length;
+  }
+
+  /** Pushes values until the data ends or there are `countMax` of them. @returns their number. */
+  values(L: number, countMax: number): number {
+    let count = 0;
+    for (; count < countMax && this.at < this.end; count++) this.value(L, 0);
+    return count;
+  }
+
   private take(L: number, bytes: number): number {
     if (this.end - this.at < bytes) this.lua.raise(L, missing);
     this.at += bytes;
@@ -56,7 +71,7 @@ class Unpacker {
   }
 
   /** Pushes the next value. */
-  value(L: number, depth: number): void {
+  private value(L: number, depth: number): void {
     const { lua } = this;
     const { api, bytes } = lua;
     lua.charge(luaPrice.codedValue);
@@ -98,40 +113,46 @@ class Unpacker {
   }
 }
 
-const all = 2147483647;
-
-export function unpackFunctions(lua: LuaInstance): Record<string, HostFunction> {
+/**
+ * `unpack(s)` returns all values of a string. `unpack_limit(s, limit [, offset])` returns at most
+ * `limit` values from a zero-based offset, and before them the offset at which to continue, or -1
+ * at the end of the string. `unpack_one(s [, offset])` has a limit of 1. The calls into Lua consume
+ * fuel, so their sequence is part of the price.
+ */
+export function unpackFunctions(
+  lua: LuaInstance,
+): Record<"unpack" | "unpack_one" | "unpack_limit", HostFunction> {
   const { api } = lua;
   const unpacker = new Unpacker(lua);
-  /**
-   * @param isPart - If true, the offset after the values is returned before them, or -1 at the end
-   *   of the data.
-   */
-  const run = (L: number, limit: number, offset: number, isPart: boolean): number => {
-    const start = lua.checkString(L, 1);
-    const { length } = lua;
-    if (offset < 0 || limit < 0)
+
+  const offsetAt = (L: number, index: number): number =>
+    api.lua_type(L, index) > luaType.nil ? lua.checkInt(L, index) : 0;
+
+  const unpack: HostFunction = (L) => {
+    unpacker.open(L);
+    return unpacker.values(L, Number.POSITIVE_INFINITY);
+  };
+
+  const unpackPart = (L: number, limit: number, offset: number): number => {
+    api.lua_settop(L, 1);
+    if (limit === 0 && offset === 0) return unpack(L);
+    const length = unpacker.open(L);
+    // Redis's message has the length of the string in the place of the limit.
+    if (Math.min(limit, offset) < 0)
       lua.raise(L, `Invalid request to unpack with offset of ${offset} and limit of ${length}.`);
     if (offset > length)
       lua.raise(L, `Start offset ${offset} greater than input length ${length}.`);
-    unpacker.at = start + offset;
-    unpacker.end = start + length;
-    let count = 0;
-    for (; unpacker.at < unpacker.end && count < limit; count++) unpacker.value(L, 0);
-    if (!isPart) return count;
-    api.lua_pushnumber(L, unpacker.at === unpacker.end ? -1 : unpacker.at - start);
+    unpacker.at += offset;
+    const count = unpacker.values(L, limit);
+    const unread = unpacker.end - unpacker.at;
+    api.lua_pushnumber(L, unread === 0 ? -1 : length - unread);
     api.lua_insert(L, 2);
-    return count + 1;
+    return 1 + count;
   };
-  const optional = (L: number, index: number): number =>
-    lua.api.lua_type(L, index) > 0 ? lua.checkInt(L, index) : 0;
-  const partly = (L: number, limit: number, offset: number): number => {
-    api.lua_settop(L, 1);
-    return limit === 0 && offset === 0 ? run(L, all, 0, false) : run(L, limit, offset, true);
-  };
+
   return {
-    unpack: (L) => run(L, all, 0, false),
-    unpack_one: (L) => partly(L, 1, optional(L, 2)),
-    unpack_limit: (L) => partly(L, lua.checkInt(L, 2), optional(L, 3)),
+    unpack,
+    unpack_one: (L) => unpackPart(L, 1, offsetAt(L, 2)),
+    unpack_limit: (L) => unpackPart(L, lua.checkInt(L, 2), offsetAt(L, 3)),
   };
 }
