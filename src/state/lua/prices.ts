@@ -13,6 +13,8 @@ export const luaPrice = {
   bytesPerUnit: 64,
   /** Raising a Lua error, which throws a JavaScript exception. */
   longJump: 800,
+  /** Decoding one byte of a JSON text. */
+  jsonByte: 2,
   jsonEscape: 10,
   structItem: 10,
   /** Encoding a value as JSON or MessagePack, or decoding one from MessagePack. */

@@ -1,5 +1,9 @@
 /**
  * `cjson.decode`. Reads the text in Lua's memory, and passes its strings to Lua from there.
+ *
+ * The structure (RFC 8259) is read by a state machine with a stack of open containers. Their
+ * tables, each followed by the key of its unfinished member, are on Lua's stack. The calls into Lua
+ * consume fuel, so their sequence is part of the price.
  * @module
  */
 
@@ -30,11 +34,26 @@ const shortDigits = 15;
 const escapes: Readonly<Record<string, string>> = { b: "\b", f: "\f", n: "\n", r: "\r", t: "\t" };
 const escapePattern = /\\(?:ud[89ab][\da-f]{2}\\u[\da-f]{4}|u[\da-f]{4}|.)/iy;
 
+/** The states of the decoder, each named by what a syntax error says was expected. */
+type Expected =
+  | "value"
+  | "object key string"
+  | "colon"
+  | "comma or object end"
+  | "comma or array end"
+  | "the end";
+
+/** Marks an object in `JsonDecoder.lengths`. */
+const anObject = -1;
+
 class JsonDecoder {
   private readonly lua: LuaInstance;
   private readonly options: () => JsonOptions;
   /** The decoded contents of a string that contains escapes. */
   private readonly out = new ByteCollector();
+  /** For each open container, by its depth from 1: the number of elements so far, or `anObject`. */
+  private readonly lengths = new Int32Array(depthMax + 1);
+  private depth = 0;
   private start = 0;
   private at = 0;
   private end = 0;
@@ -44,12 +63,15 @@ class JsonDecoder {
     this.options = options;
   }
 
-  /** Parses the JSON text `bytes[start, end)` and pushes its value. */
-  decode(L: number, start: number, end: number): void {
-    this.start = this.at = start;
-    this.end = end;
-    this.value(L, 0);
-    if (this.next() !== -1) this.refuse(L, "the end");
+  /** Pushes the value of the JSON text at `start` in Lua's memory. */
+  decode(L: number, start: number, length: number): void {
+    this.start = start;
+    this.at = start;
+    this.end = start + length;
+    this.depth = 0;
+    let expected: Expected = "value";
+    while (expected !== "the end") expected = this.step(L, expected) ?? this.refuse(L, expected);
+    if (this.next() !== -1) this.refuse(L, expected);
   }
 
   /** Skips spaces. @returns the next byte, or -1 at the end. */
@@ -62,71 +84,83 @@ class JsonDecoder {
     return -1;
   }
 
-  private refuse(L: number, wanted: string): never {
+  private refuse(L: number, wanted: Expected): never {
     const { lua, start, end } = this;
     const { name, at } = describeToken(lua.textAt(start, end - start), this.at - start);
     return lua.raise(L, `Expected ${wanted} but found ${name} at character ${at + 1}`);
   }
 
-  private value(L: number, depth: number): void {
-    const byte = this.next();
-    if (byte === char.quote) this.string(L);
-    else if (byte === char.openObject || byte === char.openArray) {
-      this.descend(L, depth + 1);
-      if (byte === char.openObject) this.object(L, depth + 1);
-      else this.array(L, depth + 1);
-      this.lua.leave();
-    } else this.scalar(L, byte);
+  /** Consumes the next token if it is this punctuation mark. */
+  private take(mark: number): boolean {
+    if (this.next() !== mark) return false;
+    this.at++;
+    return true;
   }
 
-  private descend(L: number, depth: number): void {
+  /** Consumes what is expected. @returns the next state, or null if the text has something else. */
+  private step(L: number, expected: Exclude<Expected, "the end">): Expected | null {
+    switch (expected) {
+      case "value": {
+        const first = this.next();
+        if (first === char.openArray || first === char.openObject) return this.open(L, first);
+        if (first === char.quote) this.string(L);
+        else this.scalar(L, first);
+        return this.store(L);
+      }
+      case "object key string":
+        if (this.next() !== char.quote) return null;
+        this.string(L);
+        return "colon";
+      case "colon":
+        return this.take(char.colon) ? "value" : null;
+      case "comma or object end":
+        if (this.take(char.comma)) return "object key string";
+        return this.take(char.closeObject) ? this.close(L) : null;
+      case "comma or array end":
+        if (this.take(char.comma)) return "value";
+        return this.take(char.closeArray) ? this.close(L) : null;
+    }
+  }
+
+  /** Pushes the table for the container that begins with `bracket`. It counts as a nested call. */
+  private open(L: number, bracket: number): Expected {
     const { lua } = this;
+    const { api } = lua;
+    const { decodeDepth, marksArrays } = this.options();
+    const isArray = bracket === char.openArray;
+    const depth = ++this.depth;
     this.at++;
-    const max = Math.min(this.options().decodeDepth, depthMax);
-    if (depth > max || lua.api.lua_checkstack(L, 3) === 0) {
+    if (depth > Math.min(decodeDepth, depthMax) || api.lua_checkstack(L, 3) === 0) {
       const place = this.at - this.start;
       lua.raise(L, `Found too many nested data structures (${depth}) at character ${place}`);
     }
     lua.enter();
-    lua.api.lua_createtable(L, 0, 0);
+    api.lua_createtable(L, 0, 0);
+    this.lengths[depth] = isArray ? 0 : anObject;
+    if (!isArray) return this.take(char.closeObject) ? this.close(L) : "object key string";
+    if (marksArrays) {
+      api.lua_getfield(L, registryIndex, lua.name(arrayMetatable));
+      api.lua_setmetatable(L, -2);
+    }
+    return this.take(char.closeArray) ? this.close(L) : "value";
   }
 
-  private object(L: number, depth: number): void {
-    if (this.next() === char.closeObject) {
-      this.at++;
-      return;
-    }
-    for (;;) {
-      if (this.next() !== char.quote) this.refuse(L, "object key string");
-      this.string(L);
-      if (this.next() !== char.colon) this.refuse(L, "colon");
-      this.at++;
-      this.value(L, depth);
-      this.lua.api.lua_rawset(L, -3);
-      const byte = this.next();
-      if (byte !== char.comma && byte !== char.closeObject) this.refuse(L, "comma or object end");
-      this.at++;
-      if (byte === char.closeObject) return;
-    }
+  private close(L: number): Expected {
+    this.lua.leave();
+    this.depth--;
+    return this.store(L);
   }
 
-  private array(L: number, depth: number): void {
-    if (this.options().marksArrays) {
-      this.lua.api.lua_getfield(L, registryIndex, this.lua.name(arrayMetatable));
-      this.lua.api.lua_setmetatable(L, -2);
+  /** Moves the finished value on top of Lua's stack into the innermost container, if any. */
+  private store(L: number): Expected {
+    const { lua, lengths, depth } = this;
+    if (depth === 0) return "the end";
+    if (lengths[depth] === anObject) {
+      lua.api.lua_rawset(L, -3);
+      return "comma or object end";
     }
-    if (this.next() === char.closeArray) {
-      this.at++;
-      return;
-    }
-    for (let n = 1; ; n++) {
-      this.value(L, depth);
-      this.lua.api.lua_rawseti(L, -2, n);
-      const byte = this.next();
-      if (byte !== char.comma && byte !== char.closeArray) this.refuse(L, "comma or array end");
-      this.at++;
-      if (byte === char.closeArray) return;
-    }
+    lua.api.lua_rawseti(L, -2, ++lengths[depth]);
+    return "comma or array end";
   }
 
   private string(L: number): void {
@@ -240,11 +274,12 @@ export function decodeFunction(lua: LuaInstance, options: () => JsonOptions): Ho
   return (L) => {
     if (lua.api.lua_gettop(L) !== 1) lua.raiseArgument(L, 1, "expected 1 argument");
     const start = lua.checkString(L, 1);
-    const { length } = lua;
-    lua.charge(2 * length);
-    if (length > 1 && (lua.bytes[start] === 0 || lua.bytes[start + 1] === 0))
+    const { bytes, length } = lua;
+    lua.charge(length * luaPrice.jsonByte);
+    // A text begins with an ASCII character, which has a zero byte in the wider encodings.
+    if (length >= 2 && (bytes[start] === 0 || bytes[start + 1] === 0))
       lua.raise(L, "JSON parser does not support UTF-16 or UTF-32");
-    decoder.decode(L, start, start + length);
+    decoder.decode(L, start, length);
     return 1;
   };
 }
