@@ -18,6 +18,11 @@ test("lua: every recorded script has the reply of redis-server", { tags: "slow" 
   expect(differing).toEqual([]);
 });
 
+test("lua: struct refuses a size between -1 and 0, which Redis truncates to 0", () => {
+  const reply = new Runner().run("return struct.unpack('c4c0', '-0.5a')");
+  expect(reply).toContain("data string too short");
+});
+
 /** Its reply depends on addresses, on the order of a table, and on the garbage collector. */
 const revealing = `
   local names, tables = {}, {}

@@ -1,5 +1,8 @@
 /**
- * The `struct` library: packs values into strings and unpacks them.
+ * The `struct` library: packs values into strings and unpacks them. Each function is one walk over
+ * the options of the format in its first argument, so the fault of the leftmost option is reported.
+ * The calls into Lua consume fuel, so their sequence is part of the price.
+ * https://redis.io/docs/latest/develop/programmability/lua-api/#struct-library
  * @module
  */
 
@@ -8,172 +11,129 @@ import type { HostFunction } from "./host-functions.ts";
 import type { LuaInstance } from "./instance.ts";
 import { luaPrice } from "./prices.ts";
 import { FormatError, StructFormat } from "./struct-format.ts";
+import { readNumber, writeNumber } from "./struct-numbers.ts";
 
-const int64Mask = 2n ** 64n - 1n;
+/** Handles the option whose value begins at `offset`. @returns the bytes that the value takes. */
+type Visitor = (option: StructFormat, offset: number) => number;
 
-/** Returns the bits of a number after conversion to a 64-bit integer, as on x86-64. */
-function bitsOf(value: number): bigint {
-  if (value >= 2 ** 64) return 0n;
-  if (Number.isNaN(value) || value < -(2 ** 63)) return 2n ** 63n;
-  return BigInt(Math.trunc(value)) & int64Mask;
+function formatOf(lua: LuaInstance, L: number): StructFormat {
+  const at = lua.checkString(L, 1);
+  lua.charge(lua.length * luaPrice.structItem);
+  return new StructFormat(lua.textAt(at, lua.length));
 }
 
-class Structs {
-  private readonly lua: LuaInstance;
-  private readonly out = new ByteCollector();
-
-  constructor(lua: LuaInstance) {
-    this.lua = lua;
-  }
-
-  pack(L: number, format: StructFormat): number {
-    const { lua, out } = this;
-    out.begin();
-    for (let n = 2; format.next(out.at); ) {
-      lua.charge(luaPrice.structItem);
-      for (let left = format.padding; left > 0; left--) out.byte(0);
-      const { option } = format;
-      if (option === "x") out.byte(0);
-      else if (option === "c" || option === "s") this.packString(L, n++, format);
-      else if (option === "f" || option === "d") this.packDouble(L, n++, format);
-      else this.packInteger(L, n++, format);
+/** Lays out the values one after another, from offset `from`. @returns the offset after them. */
+function walk(
+  lua: LuaInstance,
+  L: number,
+  format: StructFormat,
+  from: number,
+  visit: Visitor,
+): number {
+  let offset = from;
+  try {
+    while (format.next(offset)) {
+      offset += format.padding;
+      offset += visit(format, offset);
     }
-    out.push(lua, L);
-    return 1;
+    return offset;
+  } catch (error) {
+    if (!(error instanceof FormatError)) throw error;
+    const { argument, message } = error;
+    return argument === 0 ? lua.raise(L, message) : lua.raiseArgument(L, argument, message);
   }
+}
 
-  private packString(L: number, index: number, { option, size }: StructFormat): void {
-    const { lua, out } = this;
-    const at = lua.checkString(L, index);
-    const length = size === 0 ? lua.length : size;
-    if (lua.length < length) lua.raiseArgument(L, index + 1, "string too short");
-    out.bytes(lua.bytes, at, at + length);
-    if (option === "s") out.byte(0);
-  }
+/**
+ * `pack(format, ...)`. `x` is a zero byte and takes no argument. `cN` takes the first N bytes of a
+ * string, `c0` takes all of them, and `s` adds a zero byte to them.
+ */
+function pack(lua: LuaInstance, L: number, out: ByteCollector): number {
+  let argument = 2;
+  out.begin();
+  walk(lua, L, formatOf(lua, L), 0, (format, offset) => {
+    const { option, size } = format;
+    lua.charge(luaPrice.structItem);
+    while (out.at < offset) out.byte(0);
+    if (option === "c" || option === "s") {
+      const at = lua.checkString(L, argument++);
+      // Like Redis, this blames the argument after the string.
+      if (lua.length < size) lua.raiseArgument(L, argument, "string too short");
+      out.bytes(lua.bytes, at, at + (size || lua.length));
+    } else if (option !== "x") writeNumber(out, format, lua.api.luaL_checknumber(L, argument++));
+    if (option === "s" || option === "x") out.byte(0);
+    return out.at - offset;
+  });
+  out.push(lua, L);
+  return 1;
+}
 
-  private packDouble(L: number, index: number, { size, isLittle }: StructFormat): void {
-    const { out } = this;
-    const value = this.lua.api.luaL_checknumber(L, index);
-    out.need(size);
-    const view = new DataView(out.buffer.buffer, out.buffer.byteOffset);
-    if (Number.isNaN(value)) this.packNan(view, size, isLittle);
-    else if (size === 4) view.setFloat32(out.at, value, isLittle);
-    else view.setFloat64(out.at, value, isLittle);
-    out.at += size;
-  }
+/**
+ * Removes the last result, and returns it as the length of a `c0`. A negative number or NaN gives a
+ * length that no data have.
+ */
+function popLength(lua: LuaInstance, L: number, results: number): number {
+  if (results === 0 || lua.api.lua_isnumber(L, -1) === 0)
+    lua.raise(L, "format 'c0' needs a previous size");
+  const length = lua.api.lua_tonumber(L, -1);
+  lua.pop(L);
+  return length >= 0 ? Math.trunc(length) : Number.POSITIVE_INFINITY;
+}
 
-  /** The bit pattern of a NaN depends on the CPU, so a fixed pattern is used. */
-  private packNan(view: DataView, size: number, isLittle: boolean): void {
-    if (size === 4) view.setUint32(this.out.at, 0xffc00000, isLittle);
-    else view.setBigUint64(this.out.at, 0xfff8n << 48n, isLittle);
-  }
+/** Pushes the bytes from `at` to a zero byte before `end`. @returns their number, with the zero. */
+function pushTerminated(lua: LuaInstance, L: number, at: number, end: number): number {
+  // The search stops at `end` at the latest, because Lua stores a zero byte after each string.
+  const length = lua.bytes.indexOf(0, at) - at;
+  lua.chargeBytes(length);
+  if (at + length >= end) lua.raise(L, "unfinished string in data");
+  lua.api.lua_pushlstring(L, lua.checked(at, length), length);
+  return length + 1;
+}
 
-  private packInteger(L: number, index: number, { size, isLittle }: StructFormat): void {
-    const { out } = this;
-    let bits = bitsOf(this.lua.api.luaL_checknumber(L, index));
-    out.need(size);
-    for (let n = 0; n < size; n++) {
-      out.buffer[out.at + (isLittle ? n : size - 1 - n)] = Number(bits & 255n);
-      bits >>= 8n;
-    }
-    out.at += size;
-  }
-
-  unpack(L: number, format: StructFormat): number {
-    const { lua } = this;
-    const { api } = lua;
-    const data = lua.checkString(L, 2);
-    const { length } = lua;
-    let at = api.lua_gettop(L) > 2 ? lua.checkInt(L, 3) - 1 : 0;
-    if (at < 0) lua.raiseArgument(L, 3, "offset must be 1 or greater");
-    let count = 0;
-    while (format.next(at)) {
-      lua.charge(luaPrice.structItem);
-      at += format.padding;
-      if (format.option === "c" && format.size === 0) {
-        format.size = this.sizeBefore(L, count);
-        count--;
-      }
-      if (format.size > length - at) lua.raiseArgument(L, 2, "data string too short");
-      if (api.lua_checkstack(L, 2) === 0) lua.raise(L, "stack overflow (too many results)");
-      if (format.option !== "x") count++;
-      at += this.unpackValue(L, format, data + at, data + length);
-    }
-    api.lua_pushnumber(L, at + 1);
-    return count + 1;
-  }
-
-  /** `c0` takes its size from the value before it. */
-  private sizeBefore(L: number, count: number): number {
-    const { lua } = this;
-    if (count === 0 || lua.api.lua_isnumber(L, -1) === 0)
-      lua.raise(L, "format 'c0' needs a previous size");
-    const size = lua.api.lua_tonumber(L, -1);
-    lua.pop(L);
-    return size >= 0 ? Math.trunc(size) : Number.POSITIVE_INFINITY;
-  }
-
-  /** @returns the number of bytes read. */
-  private unpackValue(L: number, format: StructFormat, at: number, end: number): number {
-    const { api, bytes } = this.lua;
-    const { option, size, isLittle } = format;
-    if (option === "s") {
-      const zero = bytes.indexOf(0, at);
-      this.lua.chargeBytes(zero - at);
-      if (zero < 0 || zero >= end) this.lua.raise(L, "unfinished string in data");
-      api.lua_pushlstring(L, at, zero - at);
-      return zero - at + 1;
-    }
+/** `unpack(format, data [, position])`: the values, then the position after them, both from 1. */
+function unpack(lua: LuaInstance, L: number): number {
+  const { api } = lua;
+  const options = formatOf(lua, L);
+  const start = lua.checkString(L, 2);
+  const end = start + lua.length;
+  const position = api.lua_gettop(L) > 2 ? lua.checkInt(L, 3) : 1;
+  if (position < 1) lua.raiseArgument(L, 3, "offset must be 1 or greater");
+  let results = 0;
+  const after = walk(lua, L, options, position - 1, (format, offset) => {
+    const { option } = format;
+    const at = start + offset;
+    lua.charge(luaPrice.structItem);
+    const size = option === "c" && format.size === 0 ? popLength(lua, L, results--) : format.size;
+    if (at + size > end) lua.raiseArgument(L, 2, "data string too short");
+    if (api.lua_checkstack(L, 2) === 0) lua.raise(L, "stack overflow (too many results)");
+    if (option === "x") return size;
+    results++;
+    if (option === "s") return pushTerminated(lua, L, at, end);
     if (option === "c") api.lua_pushlstring(L, at, size);
-    else if (option === "d")
-      api.lua_pushnumber(L, isLittle ? bytes.readDoubleLE(at) : bytes.readDoubleBE(at));
-    else if (option === "f")
-      api.lua_pushnumber(L, isLittle ? bytes.readFloatLE(at) : bytes.readFloatBE(at));
-    else if (option !== "x") api.lua_pushnumber(L, this.integerAt(format, at));
+    else api.lua_pushnumber(L, readNumber(lua.bytes, at, format));
     return size;
-  }
-
-  private integerAt({ option, size, isLittle }: StructFormat, at: number): number {
-    const { bytes } = this.lua;
-    let bits = 0n;
-    for (let n = 0; n < size; n++)
-      bits = (bits << 8n) | BigInt(bytes[at + (isLittle ? size - 1 - n : n)]);
-    const isSigned = option === option.toLowerCase();
-    const width = Math.min(size * 8, 64);
-    return Number(isSigned ? BigInt.asIntN(width, bits) : BigInt.asUintN(64, bits));
-  }
-
-  size(L: number, format: StructFormat): number {
-    const { api } = this.lua;
-    let at = 0;
-    while (format.next(at)) {
-      const name = format.option === "s" ? "s" : "c0";
-      if (format.size === 0) this.lua.raiseArgument(L, 1, `option '${name}' has no fixed size`);
-      at += format.padding + format.size;
-    }
-    api.lua_pushnumber(L, at);
-    return 1;
-  }
+  });
+  api.lua_pushnumber(L, after + 1);
+  return results + 1;
 }
 
-export function structFunctions(lua: LuaInstance): Record<string, HostFunction> {
-  const structs = new Structs(lua);
-  const withFormat =
-    (run: (L: number, format: StructFormat) => number): HostFunction =>
-    (L) => {
-      const at = lua.checkString(L, 1);
-      lua.charge(lua.length * luaPrice.structItem);
-      try {
-        return run(L, new StructFormat(lua.textAt(at, lua.length)));
-      } catch (error) {
-        if (!(error instanceof FormatError)) throw error;
-        if (error.argument === 0) return lua.raise(L, error.message);
-        return lua.raiseArgument(L, error.argument, error.message);
-      }
-    };
+/** `size(format)`: the length of what `pack` returns, if that does not depend on the values. */
+function measure(lua: LuaInstance, L: number): number {
+  const total = walk(lua, L, formatOf(lua, L), 0, ({ option, size }) => {
+    if (size > 0) return size;
+    return lua.raiseArgument(L, 1, `option '${option === "s" ? "s" : "c0"}' has no fixed size`);
+  });
+  lua.api.lua_pushnumber(L, total);
+  return 1;
+}
+
+export function structFunctions(
+  lua: LuaInstance,
+): Record<"pack" | "unpack" | "size", HostFunction> {
+  const out = new ByteCollector();
   return {
-    pack: withFormat((L, format) => structs.pack(L, format)),
-    unpack: withFormat((L, format) => structs.unpack(L, format)),
-    size: withFormat((L, format) => structs.size(L, format)),
+    pack: (L) => pack(lua, L, out),
+    unpack: (L) => unpack(lua, L),
+    size: (L) => measure(lua, L),
   };
 }
