@@ -1,6 +1,6 @@
 /**
- * Draws the chart of LATENCY GRAPH like sparkline.c of Redis 7.0: four rows of `_`, `o` and `#`
- * over full columns of `|`, an empty row, and the labels from top to bottom.
+ * Draws the chart of LATENCY GRAPH, as the command's documentation shows it: one bar per point,
+ * with its label reading downwards below it. https://redis.io/docs/latest/commands/latency-graph/
  * @module
  */
 interface Point {
@@ -8,38 +8,41 @@ interface Point {
   readonly label: string;
 }
 
-const shapes = "_o#";
-const rows = 4;
-const columns = 80;
+const columnsMax = 80;
 
-/** Returns the character for a column in a given row. `step` is the height in thirds of a row. */
-function mark(step: number, row: number): string {
-  const over = step - (rows - row - 1) * shapes.length;
-  if (over < 0) return " ";
-  return shapes[over] ?? "|";
+/** The bars from the lowest value to the highest. Each reads from top to bottom. */
+const bars = [
+  "   _",
+  "   o",
+  "   #",
+  "  _|",
+  "  o|",
+  "  #|",
+  " _||",
+  " o||",
+  " #||",
+  "_|||",
+  "o|||",
+  "#|||",
+];
+
+/** Prints each text downwards, in a column of its own. */
+function transpose(columns: readonly string[]): string {
+  const height = Math.max(...columns.map(({ length }) => length));
+  const lineAt = (row: number): string => columns.map((text) => text[row] ?? " ").join("");
+  return Array.from({ length: height }, (_, row) => `${lineAt(row)}\n`).join("");
 }
 
-function range(points: readonly Point[], min: number, max: number): string {
-  const steps = shapes.length * rows;
-  const scale = max - min === 0 ? 1 : max - min;
-  const heights = points.map(({ value }) =>
-    Math.min(steps - 1, Math.floor(((value - min) * steps) / scale)),
-  );
-  const lines: string[] = [];
-  for (let row = 0; row < rows; row++) lines.push(heights.map((step) => mark(step, row)).join(""));
-  lines.push(" ".repeat(points.length));
-  const depth = Math.max(0, ...points.map(({ label }) => label.length));
-  for (let at = 0; at < depth; at++)
-    lines.push(points.map(({ label }) => label[at] ?? " ").join(""));
-  return lines.map((line) => `${line}\n`).join("");
-}
-
+/** All points share one scale. After 80 of them, the chart continues below an empty line. */
 export function sparkline(points: readonly Point[]): string {
   const values = points.map(({ value }) => value);
-  const min = Math.min(...values);
-  const max = Math.max(...values);
-  const parts: string[] = [];
-  for (let at = 0; at < points.length; at += columns)
-    parts.push(range(points.slice(at, at + columns), min, max));
-  return parts.join("\n");
+  const low = Math.min(...values);
+  const span = Math.max(...values) - low || 1;
+  const columns = points.map(({ value, label }) => {
+    const level = Math.floor((bars.length * (value - low)) / span);
+    return `${bars[Math.min(level, bars.length - 1)]} ${label}`;
+  });
+  const charts: string[] = [];
+  while (columns.length > 0) charts.push(transpose(columns.splice(0, columnsMax)));
+  return charts.join("\n");
 }
