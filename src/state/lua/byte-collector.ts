@@ -14,18 +14,26 @@ const bytesMax = 64 << 20;
 export class ByteCollector {
   buffer: Buffer = Buffer.allocUnsafeSlow(smallestBytes);
   at = 0;
+  /**
+   * The limit is checked when this grows. Hazard: the size of `buffer` depends on earlier scripts,
+   * which differ between replicas, so it must not decide that.
+   */
+  private reserved = smallestBytes;
 
   begin(): void {
     this.at = 0;
+    this.reserved = smallestBytes;
     if (this.buffer.length > bytesKeptMax) this.buffer = Buffer.allocUnsafeSlow(smallestBytes);
   }
 
   /** Reserves space for `bytes` more bytes. */
   need(bytes: number): void {
-    if (this.at + bytes <= this.buffer.length) return;
+    if (this.at + bytes <= this.reserved) return;
     if (this.at + bytes > bytesMax) throw new ScriptStopped("memory");
+    this.reserved = (this.at + bytes) * 2;
     const old = this.buffer;
-    this.buffer = Buffer.allocUnsafeSlow((this.at + bytes) * 2);
+    if (this.reserved <= old.length) return;
+    this.buffer = Buffer.allocUnsafeSlow(this.reserved);
     old.copy(this.buffer, 0, 0, this.at);
     detachBuffer(old);
   }

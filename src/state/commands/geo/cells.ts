@@ -23,7 +23,7 @@ export interface Cell {
   readonly step: number;
 }
 
-/** Spreads the lower 16 bits out to every second position. */
+/** Spreads the lower 16 bits out to every second position (Anderson, "Bit Twiddling Hacks"). */
 function spread(bits: number): number {
   let spaced = bits & 0xffff;
   spaced = (spaced | (spaced << 8)) & 0x00ff00ff;

@@ -72,7 +72,10 @@ export function polygonOf(vertices: readonly Position[]): Polygon {
   return { vertices, bounds, centre, reach };
 }
 
-/** The even-odd rule: a position is inside if an odd number of edges pass to the east of it. */
+/**
+ * The even-odd rule: a position is inside if an odd number of edges pass to the east of it. The
+ * expression is W. Randolph Franklin's PNPOLY, which decides positions on an edge as Valkey does.
+ */
 export function contains({ vertices }: Polygon, { longitude, latitude }: Position): boolean {
   let crossings = 0;
   let previous = vertices[vertices.length - 1];

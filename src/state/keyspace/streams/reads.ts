@@ -11,6 +11,7 @@
  *
  * XSETID, ENTRIESREAD and RESTORE can make these inputs contradict each other. The results are then
  * meaningless, but a feature level fixes them too, as it does the cases that read `firstId`.
+ * The rules for when a number counts as known are those of Redis and Valkey, as replies show.
  * https://redis.io/docs/latest/commands/xinfo-groups/
  * @module
  */

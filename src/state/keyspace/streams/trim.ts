@@ -1,6 +1,7 @@
 /**
  * Trims a stream. An approximate trim removes only whole nodes, as Redis does, unless it must
- * look at the references to each entry.
+ * look at the references to each entry. The steps for each node are those of Redis 7.0, because the
+ * remaining entries and the price depend on them.
  * @module
  */
 

@@ -157,8 +157,8 @@ class Encoding {
     const { lua, L, out } = this;
     out.text("[");
     for (let index = 1; index <= length; index++) {
-      lua.charge(luaPrice.codedValue);
       if (index > 1) out.byte(comma);
+      lua.charge(luaPrice.codedValue);
       lua.api.lua_rawgeti(L, top, index);
       this.putValue();
       lua.pop(L);
