@@ -2,8 +2,9 @@
 // the first 16.
 // Method: a node on an in-memory disk, with scripts that select a database.
 // @module-tag virtual-time
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { replicaOf } from "./restore/testing/rig.ts";
 import { openTestNode } from "./testing/harness.ts";
 
 const getIn = "redis.call('select', ARGV[1]) return redis.call('get', 'k')";
@@ -26,4 +27,22 @@ test("databases: more than 16 keep their keys through SWAPDB and a restart", asy
   await run("flushall");
   expect(await run("eval", getIn, "0", "200")).toBe("$-1\r\n");
   await node.close();
+});
+
+test("databases: the keys of a flushed one are not live again after a restart", async () => {
+  const disk = new MemoryDisk();
+  const first = await openTestNode(disk);
+  await first.node.engine.sharedSettings.set(new Map([["databases", "32"]]));
+  await first.run("set", "k", "v");
+  await first.run("move", "k", "20");
+  await first.node.checkpoint();
+  const { store } = replicaOf(first);
+  const stored = store.liveRecords([]);
+  // The node stops before the compactor has removed the record.
+  vi.spyOn(store, "dropKeyspace").mockReturnValue();
+  await first.run("flushall");
+  await first.node.close();
+  const second = await openTestNode(disk);
+  expect(replicaOf(second).store.liveRecords([])).toBe(stored - 1);
+  await second.node.close();
 });

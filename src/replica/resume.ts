@@ -9,6 +9,5 @@ export function resumeAtStore({ machine, databases, store, control }: Replica): 
   const { durable } = store;
   machine.appliedIndex = durable.appliedIndex;
   control.logDigest = durable.logDigest;
-  for (let id = 1; id < databases.nextId; id++)
-    if (!databases.isLive(id) && store.recordsOf(id) > 0) store.dropKeyspace(id);
+  for (const id of store.keyspaces()) if (!databases.isLive(id)) store.dropKeyspace(id);
 }

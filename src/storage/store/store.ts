@@ -208,6 +208,8 @@ export interface Store {
    * is left.
    */
   recordsOf(keyspace: number): number;
+  /** Returns the keyspaces that have records on disk. */
+  keyspaces(): number[];
   /**
    * Marks a root as created or deleted by a change that has not been flushed yet. Counts and scans
    * take the mark into account. Flushing a record of the key clears it.

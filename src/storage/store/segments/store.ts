@@ -267,6 +267,10 @@ export class SegmentStore implements Store {
     return this.storeState.index.keyspaceCounts.records(keyspace);
   }
 
+  keyspaces(): number[] {
+    return this.storeState.index.keyspaceCounts.withRecords();
+  }
+
   markPending(physical: Uint8Array, at: number, keyspace: number, exists: boolean): void {
     this.storeState.index.mark(physical, at, keyspace, exists);
   }

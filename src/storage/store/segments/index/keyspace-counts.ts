@@ -84,6 +84,10 @@ export class KeyspaceCounts {
     return this.counts.get(keyspace)?.records ?? 0;
   }
 
+  withRecords(): number[] {
+    return [...this.counts.keys()].filter((keyspace) => this.records(keyspace) > 0);
+  }
+
   /** Forgets a dropped keyspace if none of its slots and records is left. */
   forget(keyspace: number): void {
     const { live, records, expiring } = this.of(keyspace);
