@@ -35,6 +35,8 @@ import type { GroupLog } from "../../storage/log/group-log.ts";
 import type { SegmentStore } from "../../storage/store/segments/store.ts";
 
 const backoff = exponentialBackoff(200, 10_000);
+/** Only the newest incarnations can still be waiting for their registration. */
+const plannedMax = 256;
 
 /** The error code that is reported for each cause while the executor waits for disk space. */
 const fullCodes = {
@@ -42,8 +44,6 @@ const fullCodes = {
   storage: "STORE_DISK_FULL",
   log: "LOG_DISK_FULL",
 } as const;
-
-/** Reports a problem to the operator. The message never contains keys or user data. */
 
 interface ControlExecutorDeps {
   readonly state: ControlState;
@@ -90,7 +90,7 @@ export class ControlExecutor implements ControlApplier {
    * @param passing - Codes of refusals after which the caller registers another incarnation.
    */
   planned(salt: Uint8Array, passing: readonly string[] = []): void {
-    this.own.push({ salt, passing });
+    if (this.own.push({ salt, passing }) > plannedMax) this.own.shift();
   }
 
   proposerOf(header: EntryTurn): bigint {

@@ -27,6 +27,8 @@ const keyBytesMax = 64 * 2 ** 30;
 const retryChecks = 30;
 /** Session keys outlast the peer key of their handshake by at most this many checks. */
 const outdatedChecksMax = 300;
+/** A link can last for years, so its ids start again at 1, and skip the streams that are open. */
+const streamIdMax = 0xffff_ffff;
 
 /** The error codes that Buffer throws for a message that is shorter than expected. */
 const shortErrors = new Set(["ERR_OUT_OF_RANGE", "ERR_BUFFER_OUT_OF_BOUNDS"]);
@@ -91,7 +93,9 @@ export class PeerLink implements StreamLink {
 
   /** Opens a stream. If the connection is lost, `events.closed` follows. */
   open(service: number, request: Uint8Array, events: StreamEvents): PeerStream {
-    const id = ++this.lastId;
+    do this.lastId = (this.lastId % streamIdMax) + 1;
+    while (this.streams.has(this.lastId));
+    const id = this.lastId;
     const stream = new PeerStream(this, id);
     stream.events = events;
     this.streams.set(id, stream);

@@ -7,6 +7,7 @@ import { StrongroomError } from "../../base/errors.ts";
 import { keyAgeMsMax } from "../../platform/net/tls-policy.ts";
 import { until } from "../../platform/testing/wait.ts";
 import type { GroupKeys } from "../../replica/api/peer-network.ts";
+import { sendRequest } from "./call-stream.ts";
 import type { PeerLink } from "./link.ts";
 import type { LinkSocket } from "./link-socket.ts";
 import { PeerConnections } from "./network.ts";
@@ -151,4 +152,11 @@ test("renewal: a link to a version without proofs stays as it is", async () => {
   vi.advanceTimersByTime(2 * keyAgeMsMax);
   await echo();
   expect(due).not.toHaveBeenCalled();
+});
+
+test("renewal: stream ids start again after 2^32, and skip those in use", async () => {
+  Reflect.set(link, "lastId", 2 ** 32 - 2);
+  for (const text of ["a", "b", "c"])
+    expect(String(await sendRequest(link, Buffer.from(text)).reply)).toBe(text);
+  await echo();
 });

@@ -270,3 +270,16 @@ test("databases: the keys of a flushed database leave the memory once they are n
   expect(sweep()).toBe(1);
   expect(databases.database(1).getString(bytes("k"))).toEqual(bytes("v"));
 });
+
+test("databases: a collection's mark as whole is right after 2^31 evictions", () => {
+  const { databases, resident } = fresh();
+  const { pages } = resident;
+  databases.database(0).setString(bytes("k"), bytes("v"));
+  const root = resident.entries.top;
+  pages.setWhole(root);
+  Reflect.set(pages, "evictions", 2 ** 31 - 1);
+  pages.evicted();
+  expect(pages.isWhole(root)).toBe(false);
+  pages.setWhole(root);
+  expect(pages.isWhole(root)).toBe(true);
+});

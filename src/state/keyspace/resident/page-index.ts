@@ -6,6 +6,8 @@ import { type EntryTable, flag, lineWords, wordWhole } from "./entries.ts";
 
 /** 65,536 ids take 256 KiB, and cover up to 128 MiB of pages. */
 const placesMask = 0xffff;
+/** Marks are stored in signed 32-bit words, in which 0 means no mark. */
+const markMax = 2 ** 31 - 1;
 
 export class PageIndex {
   /** While the resident set exceeds this size, pages that are only read are not added to it. */
@@ -45,7 +47,10 @@ export class PageIndex {
 
   /** Call when pages have been evicted. */
   evicted(): void {
-    this.evictions++;
+    if (++this.evictions <= markMax) return;
+    // An old mark must not match again.
+    for (let id = 1; id <= this.entries.top; id++) this.forget(id);
+    this.evictions = 1;
   }
 
   /**

@@ -58,7 +58,10 @@ export class RecordFetcher implements Fetcher {
 
   get firstMiss(): number {
     const [first] = this.missed;
-    return first === undefined ? 0 : first.segment.header.number * 2 ** 32 + first.offset;
+    // A double has 21 bits beside the offset.
+    return first === undefined
+      ? 0
+      : (first.segment.header.number % 2 ** 21) * 2 ** 32 + first.offset;
   }
 
   get isFull(): boolean {
