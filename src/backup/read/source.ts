@@ -41,7 +41,7 @@ const backoff = exponentialBackoff(100, 5000);
 /** An outage is first reported after a short delay, and then at regular intervals. */
 const noticeMs = { first: 500, every: 30_000 } as const;
 /** A week of records cannot be listed within the timeout of one request. */
-const pageNames = 50_000;
+const pageNames = { min: 50_000, max: 400_000 } as const;
 
 /** @throws RESTORE_INTERRUPTED. */
 export function checkSignal({ signal }: Pick<BackupSource, "signal">): void {
@@ -102,15 +102,18 @@ export function listing<T>(source: BackupSource, call: (lister: Lister) => Promi
   return ask(source, (objects, { signal = source.signal }) => call({ objects, signal }));
 }
 
-/** The sizes of all objects under a prefix, by name. @throws the same errors as `ask`. */
-export async function sizesBelow(source: BackupSource, prefix: string) {
-  const sizes = new Map<string, number>();
-  for (let after = ""; ; ) {
-    const range = { after, limit: pageNames };
+/**
+ * The objects under a prefix, in pages, because a year has tens of millions. The pages grow,
+ * because a directory is read as a whole for each. @throws the same errors as `ask`.
+ */
+export async function* pagesBelow(source: BackupSource, prefix: string) {
+  let after = "";
+  for (let limit: number = pageNames.min; ; limit = Math.min(2 * limit, pageNames.max)) {
+    const range = { after, limit };
     const page = await ask(source, (objects, one) => objects.list(prefix, { ...one, ...range }));
-    for (const { name, bytes } of page) sizes.set(name, bytes);
-    if (page.length < pageNames) return sizes;
-    after = page[pageNames - 1].name;
+    yield page;
+    if (page.length < limit) return;
+    after = page[limit - 1].name;
   }
 }
 

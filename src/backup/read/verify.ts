@@ -18,7 +18,7 @@ import {
 import { type Part, sealedPartBytes } from "../../formats/backup/part.ts";
 import { logDigestOf } from "../../formats/codec/log-entry.ts";
 import { type Overview, overviewOf } from "./overview.ts";
-import { inOrder, isCorruption, numbers, orCorruption, sizesBelow, timelinesAt } from "./source.ts";
+import { inOrder, isCorruption, numbers, orCorruption, pagesBelow, timelinesAt } from "./source.ts";
 import {
   corrupted,
   type OpenedRecord,
@@ -48,6 +48,10 @@ export interface Verified {
   readonly unused: readonly string[];
 }
 
+function* concatenated<T>(...parts: Iterable<T>[]): Generator<T> {
+  for (const part of parts) yield* part;
+}
+
 class Verification {
   records = 0;
   bytes = 0;
@@ -56,8 +60,8 @@ class Verification {
   readonly parts = new Set<string>();
   private readonly reader: TimelineReader;
   private readonly isFull: boolean;
-  /** The objects of the timeline. */
-  private sizes = new Map<string, number>();
+  /** The objects of the timeline, except for the records from `first` on. */
+  private readonly sizes = new Map<string, number>();
   /** The writer epochs of the records that were checked, and the number of the first record. */
   private readonly writerEpochs = new Set<number>();
   private first = 1;
@@ -82,30 +86,39 @@ class Verification {
   async run({ base, head }: Overview, last: number): Promise<void> {
     const { reader } = this;
     const { source, name } = reader;
-    this.sizes = await sizesBelow(source, timelinePrefix(name));
     this.first = base?.bases[0].writerEpoch ?? 1;
+    await this.listObjects();
     // Only an authentic record can establish how many records must exist.
     const authenticated = head.header.number;
     const later =
       authenticated < last ? (await reader.numbers()).filter((one) => one > authenticated) : [];
-    const all = [...numbers(this.first, authenticated), ...later.reverse()];
+    const all = concatenated(numbers(this.first, authenticated), later.reverse());
+    const count = authenticated - this.first + 1 + later.length;
     const kept = base?.bases[0].record ?? 0;
     const load = (number: number) => reader.record(number).catch((error) => this.report(error));
     let before: OpenedRecord | undefined;
     for await (const record of inOrder(all, recordsAhead, load)) {
       if (record) await this.check(record, before, kept).catch((error) => this.report(error));
       before = record || undefined;
-      source.progress(`checking timeline ${name.timeline}`, ++this.records / all.length);
+      source.progress(`checking timeline ${name.timeline}`, ++this.records / count);
     }
     await this.checkWrappers();
     await this.checkOtherGroups(base);
+  }
+
+  private async listObjects(): Promise<void> {
+    const { source, name: timeline } = this.reader;
+    for await (const page of pagesBelow(source, timelinePrefix(timeline)))
+      for (const { name, bytes } of page) {
+        const parsed = parseObjectName(name);
+        if (parsed?.kind !== "log" || parsed.number < this.first) this.sizes.set(name, bytes);
+      }
   }
 
   get unused(): string[] {
     return [...this.sizes.keys()].filter((name) => {
       const parsed = parseObjectName(name);
       if (this.problems.has(name)) return false;
-      if (parsed?.kind === "log") return parsed.number < this.first;
       return parsed?.kind === "keys"
         ? !this.writerEpochs.has(parsed.writerEpoch)
         : !this.parts.has(name);

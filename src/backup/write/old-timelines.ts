@@ -8,7 +8,7 @@ import type { Random } from "../../base/ports.ts";
 import { parseObjectName, timelinePrefix } from "../../formats/backup/names.ts";
 import { activityOf, describeTimeline, idleMsMax } from "../read/authorship.ts";
 import { authorOfHead, overviewOf } from "../read/overview.ts";
-import { ask, type BackupSource, inOrder, orCorruption, sizesBelow } from "../read/source.ts";
+import { ask, type BackupSource, inOrder, orCorruption, pagesBelow } from "../read/source.ts";
 import type { TimelineReader } from "../read/timeline.ts";
 import { changeWrappedKeys } from "./wrapped-keys.ts";
 import { keysOf, unwrapWith } from "./writer-epochs.ts";
@@ -73,14 +73,16 @@ export async function deleteTimeline(reader: TimelineReader) {
   const prefix = timelinePrefix(name);
   await requireKek(reader);
   await requireQuiet(reader);
-  const names = [...(await sizesBelow(source, prefix)).keys()].filter(
-    (one) => parseObjectName(one) !== null,
-  );
-  const kinds = Object.groupBy(names, (one) => (one.includes("/keys/") ? "keys" : "rest"));
-  await deleteAll(source, kinds.keys ?? [], "deleting the keys");
-  await deleteAll(source, kinds.rest ?? [], "deleting the data");
+  let deleted = 0;
+  const steps = { "deleting the keys": timelinePrefix(name, "keys"), "deleting the data": prefix };
+  for (const [step, below] of Object.entries(steps))
+    for await (const page of pagesBelow(source, below)) {
+      const names = page.map((one) => one.name).filter((one) => parseObjectName(one) !== null);
+      await deleteAll(source, names, step);
+      deleted += names.length;
+    }
   const versions = await ask(source, (objects, options) => objects.oldVersions(prefix, options));
-  return { deleted: names.length, oldVersions: versions.length };
+  return { deleted, oldVersions: versions.length };
 }
 
 /**

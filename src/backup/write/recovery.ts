@@ -11,7 +11,7 @@ import { describePosition, positionAt } from "../../control/positions.ts";
 import type { Progress } from "../../formats/backup/content.ts";
 import type { TimelineName } from "../../formats/backup/names.ts";
 import { sessionIdOf } from "../../formats/codec/registration.ts";
-import { within } from "../../platform/objects/objects.ts";
+import { withinAnswer } from "../../platform/objects/objects.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 import { describeAuthor } from "../read/authorship.ts";
 import { timelinesOf } from "../read/listing.ts";
@@ -91,8 +91,8 @@ export async function checkRecovery(replica: BackupReplica, ignoresBackup: boole
     return;
   }
   const read = (work: (reader: Reader) => Promise<void>): Promise<void> =>
-    within({ url: objects.url, ms: answerMsMax }, (signal) =>
-      work({ objects, signal, primitives, keks: kekSet.keks }),
+    withinAnswer(objects, answerMsMax, (timed, signal) =>
+      work({ objects: timed, signal, primitives, keks: kekSet.keks }),
     );
   try {
     await read((reader) => requireNoWriter(replica, reader));

@@ -5,7 +5,7 @@
  */
 import type { Clock, Scheduler } from "../../base/ports.ts";
 import type { Author } from "../../formats/backup/content.ts";
-import { within } from "../../platform/objects/objects.ts";
+import { withinAnswer } from "../../platform/objects/objects.ts";
 import { activityOf } from "../read/authorship.ts";
 import { watchMs } from "./old-timelines.ts";
 import { answerMsMax } from "./start.ts";
@@ -22,8 +22,8 @@ export async function findRunningWriter(
   isWanted: (author: Author) => boolean,
 ): Promise<Author | null> {
   const recent = async () => {
-    const heads = await within({ url: reader.objects.url, ms: answerMsMax }, (signal) =>
-      readableHeads({ ...reader, signal }, 0),
+    const heads = await withinAnswer(reader.objects, answerMsMax, (objects, signal) =>
+      readableHeads({ ...reader, objects, signal }, 0),
     );
     return heads.filter(
       ({ content, author }) => isWanted(author) && activityOf(content, clock.nowMs()) === "live",

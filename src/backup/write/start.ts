@@ -11,7 +11,7 @@ import {
   appendOnly,
   checkCreateOnce,
   type ObjectStore,
-  within,
+  withinAnswer,
 } from "../../platform/objects/objects.ts";
 import { openObjectStore } from "../../platform/objects/open.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
@@ -72,7 +72,7 @@ async function check(
   const { destination: objects, options } = system;
   if (objects === null) return false;
   try {
-    await within({ url: objects.url, ms: answerMsMax }, (signal) => work(objects, signal));
+    await withinAnswer(objects, answerMsMax, work);
     return true;
   } catch (error) {
     const final = ["BACKUP_AHEAD", "DESTINATION_DRIVER_MISSING", "DESTINATION_UNSUITABLE"] as const;

@@ -9,7 +9,7 @@ import { BackupRig } from "../../node/restore/testing/rig.ts";
 import { openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
-import { until } from "../../platform/testing/wait.ts";
+import { pause, until } from "../../platform/testing/wait.ts";
 import type { OpenedRecord } from "../read/timeline.ts";
 import { examine, timelinesIn } from "./testing/examine.ts";
 import {
@@ -130,6 +130,16 @@ test("backup: a dead destination refuses a start only with --backup-required", a
   destination.fault = () => null;
   await caughtUp(node);
   expect((await examineOnly(destination.objects)).text).toContain("later");
+});
+
+test("backup: a listing that takes minutes delays a start, but does not prevent it", async () => {
+  const { destination, disk } = await stopped();
+  const list = destination.list.bind(destination);
+  vi.spyOn(destination, "list").mockImplementationOnce(async (prefix, options) => {
+    for (let n = 0; n < 100; n++) await pause(1000).then(options?.progressed);
+    return list(prefix, options);
+  });
+  await caughtUp(await openWithBackup(disk, destination, { backupRequired: true }));
 });
 
 test("backup: an emptied destination gets a new timeline, with an alarm", async () => {

@@ -163,12 +163,16 @@ async function walk(
   // A folder may hold a million records. A few extra names are kept to make up for files that
   // disappear.
   const keptMax = limit + 1000;
+  let last: string | null = null;
   for await (const entry of entriesOf(folder)) {
+    progressed();
     const name = `${path}${entry.name}${entry.isDirectory() ? "/" : ""}`;
     if (!name.startsWith(prefix)) continue;
     if (name.endsWith("/") && (name > after || after.startsWith(name))) folders.push(name);
-    else if (name > after) files.push(name);
-    if (files.length > 2 * keptMax) files = files.sort().slice(0, keptMax);
+    else if (name > after && (last === null || name < last)) files.push(name);
+    if (files.length <= 2 * keptMax) continue;
+    files = files.sort().slice(0, keptMax);
+    last = files[keptMax - 1];
   }
   for (const name of [...folders, ...files.sort().slice(0, keptMax)].sort()) {
     if (found.length >= limit) return;
@@ -241,9 +245,13 @@ export class DirectoryObjects implements ObjectStore {
   list(prefix: string, options: ListOptions = {}): Promise<StoredObject[]> {
     const { after = "", limit = Number.POSITIVE_INFINITY } = options;
     const path = prefix.slice(0, prefix.lastIndexOf("/") + 1);
-    return this.#call(requestTimeoutMs(8 << 20), options, async ({ root, held, progressed }) => {
+    return this.#call(requestTimeoutMs(8 << 20), options, async (call) => {
+      const progressed = (): void => {
+        call.progressed();
+        options.progressed?.();
+      };
       const found: StoredObject[] = [];
-      const folder = await folderAt(held, root, split(prefix).folders);
+      const folder = await folderAt(call.held, call.root, split(prefix).folders);
       if (folder !== null) await walk(folder, path, { prefix, after, limit, progressed }, found);
       return found;
     });

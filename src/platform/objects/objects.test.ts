@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, test, vi } from "vitest";
 import { diskError } from "../testing/memory-file.ts";
 import { MemoryObjects } from "../testing/memory-objects.ts";
 import { checkSystemCalls, intercept } from "../testing/system-calls.ts";
@@ -31,6 +31,17 @@ test("directory: files are private, and those of a killed writer are removed", a
   await openObjectStore(store.url).create("c", Buffer.of(1));
   expect(fs.readdirSync(join(store.url, ".incoming"))).toEqual([]);
   expect(await store.space(root)).toMatchObject({ sameVolume: true });
+});
+
+test("directory: a listing of the first of many names reports its progress", async () => {
+  const path = fs.mkdtempSync(join(root, "many-"));
+  const names = Array.from({ length: 2500 }, (_, n) => String(10_000 + n));
+  fs.writeFileSync(join(path, names[0]), "");
+  for (const name of names.slice(1)) fs.linkSync(join(path, names[0]), join(path, name));
+  const progressed = vi.fn();
+  const found = await openObjectStore(path).list("", { limit: 16, progressed });
+  expect(found.map(({ name }) => name)).toEqual(names.slice(0, 16));
+  expect(progressed.mock.calls.length).toBeGreaterThan(names.length);
 });
 
 test("directory: one that has disappeared is unreachable, not empty", async () => {

@@ -28,6 +28,8 @@ export interface ListOptions extends CallOptions {
   readonly after?: string;
   /** Default: all. */
   readonly limit?: number;
+  /** Called regularly while a directory is read, which takes long even for a low `limit`. */
+  readonly progressed?: () => void;
 }
 
 export interface Space {
@@ -103,6 +105,23 @@ export async function within<T>(
     );
   };
   return answer().catch((error) => (signal?.aborted ? giveUp() : Promise.reject(error)));
+}
+
+/**
+ * Like `within`, for work on a store whose listings count as progress. A directory reads all its
+ * names to find the first, so no fixed time suffices for a backup that keeps growing.
+ */
+export function withinAnswer<T>(
+  store: ObjectStore,
+  ms: number,
+  work: (store: ObjectStore, signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  return within({ url: store.url, ms }, (signal, progressed) => {
+    const list: ObjectStore["list"] = (prefix, options) =>
+      store.list(prefix, { ...options, progressed });
+    const remove: ObjectStore["delete"] = (name, options) => store.delete(name, options);
+    return work({ ...appendOnly(store), list, delete: remove }, signal);
+  });
 }
 
 /**
