@@ -39,6 +39,16 @@ test("keyring: a replacement whose response is lost counts as done", async () =>
   expect(await etcd.outcomeOf(replace())).toBe(true);
 });
 
+test("keyring: a replacement sends only the new document, to fit into a request", async () => {
+  const etcd = new ModelEtcd();
+  const replace = await replacement(etcd);
+  const sent: string[] = [];
+  etcd.before = ({ compare }) => sent.push(...compare.map(({ value }) => String(value)));
+  expect(await etcd.outcomeOf(replace())).toBe(true);
+  expect(sent).toHaveLength(1);
+  expect(sent).not.toContain("seen");
+});
+
 test("log: a node that stops deletes only the liveness record that it created", () =>
   checkConditions({
     async prepare(etcd) {

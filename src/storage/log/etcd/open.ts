@@ -17,7 +17,7 @@ import type {
 } from "../cluster-log.ts";
 import { EtcdChannel, type EtcdServers } from "./client/channel.ts";
 import { examine } from "./client/maintenance.ts";
-import type { EtcdTransaction, Operation } from "./client/requests.ts";
+import { type EtcdTransaction, type Operation, writtenAt } from "./client/requests.ts";
 import type { TransactionResult } from "./client/responses.ts";
 import { transactWithRetries } from "./client/retry.ts";
 import { GroupKeys } from "./format/keys.ts";
@@ -84,8 +84,11 @@ export class EtcdRoot implements ClusterRoot {
 
   async replaceKeyring(seen: Uint8Array, document: Uint8Array): Promise<boolean> {
     const key = this.keys.keyring;
+    // Comparing the value in etcd would double the size of the request.
+    const found = (await this.transact({ success: [this.get] })).ranges[0].found.at(0);
+    if (found?.value.equals(seen) !== true) return found?.value.equals(document) === true;
     const result = await this.transact({
-      compare: [{ key, value: seen }],
+      compare: [writtenAt(key, found.modRevision)],
       success: [{ kind: "put", key, value: document }],
       failure: [this.get],
     });
