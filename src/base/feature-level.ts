@@ -44,6 +44,10 @@ const featureLevels = {
   "padded-entries": 3,
   /** An erasure resets the WATCH filter, which holds bits of the names of deleted keys. */
   "erased-watch-filter": 3,
+  /** A command fails if it needs a keyspace id, or a number in a stream, and none is left. */
+  "checked-counters": 3,
+  /** A node may register the last epoch under a key again, with a new salt. */
+  "repeated-last-epoch": 3,
 } as const;
 
 export type Feature = keyof typeof featureLevels;
@@ -68,6 +72,8 @@ const summaries: Readonly<Record<Feature, string>> = {
   "opaque-store": "files that hide their structure",
   "erased-watch-filter": "erasure of the WATCH filter",
   "padded-entries": "files that hide their structure",
+  "checked-counters": "safe handling of exhausted counters",
+  "repeated-last-epoch": "safe handling of exhausted counters",
 };
 
 /** Describes the changes that a database at this level lacks. */

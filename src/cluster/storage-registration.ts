@@ -14,7 +14,7 @@ import {
   decodeRegistration,
   encodeRegistration,
 } from "../formats/codec/control.ts";
-import type { Registration } from "../formats/codec/registration.ts";
+import { epochMax, type Registration } from "../formats/codec/registration.ts";
 import { noStamp } from "../formats/codec/stamp.ts";
 import { definePeerCall } from "../replica/api/peer-call.ts";
 import type { Replica } from "../replica/replica.ts";
@@ -221,7 +221,7 @@ export class StorageRegistration {
       if (storage === null) throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");
       this.isNew &&= hasNoEpochs(node);
       if (this.isNew) {
-        this.triedEpoch = Math.max(storage.epoch, this.triedEpoch + 1);
+        this.triedEpoch = Math.max(storage.epoch, Math.min(this.triedEpoch + 1, epochMax));
         return { storage: { ...storage, epoch: this.triedEpoch as Epoch }, epochs: new Map() };
       }
       refuseOldCopy(this.replica);

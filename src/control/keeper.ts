@@ -10,6 +10,7 @@
 import { assert } from "../base/assert.ts";
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import type { Disk } from "../base/ports.ts";
+import { epochMax } from "../formats/codec/registration.ts";
 import { isDiskFull } from "../formats/files/batch-file.ts";
 import type { KeyringFileDocument, ReadKeyringFile } from "./document.ts";
 import {
@@ -167,7 +168,7 @@ export class KeyringFileKeeper {
     const keys = new Map(document.keys);
     let { clear } = document;
     for (const [keyId, epoch] of epochs) {
-      assert(epoch > this.epochOf(keyId), "an epoch must be used only once");
+      assert(epoch > this.epochOf(keyId) || epoch === epochMax, "an epoch must be used only once");
       if (keyId === 0 && clear !== null) clear = { ...clear, localEpoch: epoch };
       const key = keys.get(keyId);
       assert(keyId === 0 ? clear !== null : key !== undefined, "an epoch under an unknown key");

@@ -1,15 +1,16 @@
 // Goal: plans never reuse an epoch, a salt or an id, and report when a key is running out of
 // epochs. A failed plan leaves no raw key behind.
+
 import { describe, expect, test } from "vitest";
 import type { KeyId } from "../base/brand.ts";
 import { Keystore } from "../crypto/keystore.ts";
+import { epochMax } from "../formats/codec/registration.ts";
 import { nodePrimitives } from "../platform/crypto/node.ts";
 import { randomOf } from "../platform/testing/random.ts";
 import { moveToKeystore, unwrapAll, unwrapDek, wrapBinding, wrapDek, wrappedDeks } from "./deks.ts";
 import { planStart } from "./guards.ts";
 import { documentOf } from "./keyring-file.ts";
 import {
-  epochMax,
   epochRotateAt,
   identityOf,
   pendingRotation,

@@ -2,7 +2,8 @@
  * Plans the key entries that a node proposes: the first keys, a new incarnation, a rotation. A plan
  * generates the random values, and says what must be durable first. Hazard: an epoch or salt that
  * is used twice repeats nonces. Each plan therefore uses an epoch higher than any in the keyring
- * file and the registry, and a new random salt. See docs/formats/envelope.md.
+ * file and the registry, as long as one is left, and always a new random salt. See
+ * docs/formats/envelope.md.
  * @module
  */
 import { assert } from "../base/assert.ts";
@@ -11,6 +12,7 @@ import { fnv1a64 } from "../base/bytes.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Random } from "../base/ports.ts";
 import {
+  epochMax,
   node16Of,
   type Registration,
   saltBytes,
@@ -24,9 +26,9 @@ import {
   type KeyringFileDocument,
   type KeyringFileKey,
 } from "./document.ts";
+import { mayRepeat } from "./registry.ts";
 import type { ControlState } from "./state.ts";
 
-export const epochMax = 0xffff;
 /**
  * Epoch at which the node rotates the key, both at startup and while serving. 1024 epochs remain at
  * that point.
@@ -153,7 +155,8 @@ function planRegistration(
   const row = state.writer(dek, node.node16);
   if (row !== null && row.fullNodeId !== node.fullNodeId)
     throw new StrongroomError("NODE_ID_COLLISION", `slot ${node.node16}, key ${dek}`);
-  const epoch = Math.max(known ?? 0, row?.lastSeen ?? 0) + 1;
+  const last = Math.max(known ?? 0, row?.lastSeen ?? 0);
+  const epoch = mayRepeat(state, last) ? last : last + 1;
   if (epoch > epochMax) throw new StrongroomError("EPOCH_EXHAUSTED", `key ${dek}`);
   const salt = random.public(saltBytes);
   return { dek, fullNodeId: node.fullNodeId, epoch: epoch as Epoch, salt };

@@ -8,8 +8,14 @@
 import { assert } from "../base/assert.ts";
 import type { FullNodeId, SessionId } from "../base/brand.ts";
 import type { ErrorCode } from "../base/errors.ts";
+import { hasFeature } from "../base/feature-level.ts";
 import type { EntryTurn } from "../formats/codec/log-entry.ts";
-import { node16Of, type Registration, sessionIdOf } from "../formats/codec/registration.ts";
+import {
+  epochMax,
+  node16Of,
+  type Registration,
+  sessionIdOf,
+} from "../formats/codec/registration.ts";
 import type { Purpose } from "../formats/codec/wrapped-keys.ts";
 import { type ControlState, type Incarnation, type KeyRow, placeOf } from "./state.ts";
 
@@ -23,6 +29,15 @@ const replay: Verdict = { verdict: "replay" };
 
 function refuse(code: ErrorCode, detail: string): Verdict {
   return { verdict: "refuse", code, detail };
+}
+
+/**
+ * A node that cannot rotate its keys, or has none, stays at the last epoch, because it could never
+ * start again otherwise. The salt still gives each incarnation its own subkeys, but the registry no
+ * longer recognizes a clone. See docs/decisions/0480-counters.md.
+ */
+export function mayRepeat({ featureLevel }: ControlState, epoch: number): boolean {
+  return epoch === epochMax && hasFeature(featureLevel, "repeated-last-epoch");
 }
 
 /** True if registrations under this DEK open a session: log DEKs, and 0 for plaintext. */
@@ -48,8 +63,8 @@ export function checkRegistration(
     if (epoch < row.lastSeen)
       return refuse("WRITER_ROLLED_BACK", `${named}, registered up to ${row.lastSeen}`);
     if (epoch === row.lastSeen) {
-      const incarnation = state.incarnations.get(place);
-      return incarnation?.salt.equals(salt) ? replay : refuse("WRITER_CLONED", named);
+      if (state.incarnations.get(place)?.salt.equals(salt)) return replay;
+      if (!mayRepeat(state, epoch)) return refuse("WRITER_CLONED", named);
     }
   }
   const refusal = checkKey(state, dek, key);
@@ -99,7 +114,8 @@ export function enterRegistration(
   const node16 = node16Of(fullNodeId);
   const place = placeOf(dek, node16);
   const row = state.writers.get(place);
-  assert(row === undefined || (row.fullNodeId === fullNodeId && row.lastSeen < epoch));
+  assert(row === undefined || row.fullNodeId === fullNodeId);
+  assert(row === undefined || row.lastSeen < epoch || mayRepeat(state, epoch));
   const firstSeen = row?.firstSeen ?? epoch;
   state.writers.set(place, { dek, node16, fullNodeId, firstSeen, lastSeen: epoch });
   state.touchedWriters.add(place);

@@ -13,6 +13,7 @@ import { epochRotateAt } from "../control/planning.ts";
 import type { KeyRow } from "../control/state.ts";
 import { envelopesMax } from "../crypto/envelope.ts";
 import { usageOf } from "../replica/keystate/key-usage.ts";
+import { hasFewEpochs } from "../replica/keystate/near-limits.ts";
 import { oldFormatKeys } from "../replica/keystate/old-format.ts";
 import type { Replica } from "../replica/replica.ts";
 import { renewIncarnation } from "./registration.ts";
@@ -127,7 +128,10 @@ export function addRotationJobs(replica: Replica, policy: RotationPolicy): void 
 /** The limit that the key has reached, or null if it has not reached any. */
 function reasonFor(replica: Replica, key: KeyRow, limits: Limits): string | null {
   const { clock, keeper } = replica.node;
-  if (keeper.epochOf(key.id) >= epochRotateAt) return "epochs";
+  // A follower cannot rotate the key for itself.
+  const isWornOut =
+    keeper.epochOf(key.id) >= epochRotateAt || hasFewEpochs(replica.control, key.id);
+  if (isWornOut) return "epochs";
   if (oldFormatKeys(replica).includes(key)) return "upgrade";
   // A doubted clock would also give the new key a time in the future.
   const hasAge = key.activatedMs > 0 && replica.guard.sound;

@@ -10,6 +10,7 @@
 import { StrongroomError } from "../base/errors.ts";
 import { wrapDek } from "../control/deks.ts";
 import { keksOfRewrap, newestKek } from "../control/events.ts";
+import { keyringShare, keyringShares, requireKeyringShare } from "../control/keyring-size.ts";
 import { proposeChange } from "../control/start.ts";
 import type { KeyRow } from "../control/state.ts";
 import type { KekProvider } from "../crypto/kek/provider.ts";
@@ -211,6 +212,11 @@ export class Rewrapping {
         replaces: wrappedKeysDigest(row.wrappedKeys, control.deps.sha256),
       });
     }
+    const rewrapped = new Map(control.keys);
+    for (const { row, wrappedKeys } of changes) rewrapped.set(row.id, { ...row, wrappedKeys });
+    const share = keyringShare(rewrapped.values());
+    if (share > keyringShare(control.keys.values()))
+      requireKeyringShare(share, keyringShares.essential);
     let applied: Applied = { appliedIndex: control.keyringIndex, changed: false };
     for (const [at, { row, wrappedKeys, replaces }] of changes.entries()) {
       const last = at === changes.length - 1;

@@ -2,7 +2,10 @@
 // Method: each test violates one precondition, or examines the files at one step.
 // @module-tag virtual-time
 import { expect, test, vi } from "vitest";
+import { inStep, leaderOf } from "../cluster/testing/nodes.ts";
 import { epochRotateAt } from "../control/planning.ts";
+import type { OpenKek } from "../crypto/kek/kek-set.ts";
+import { epochMax } from "../formats/codec/registration.ts";
 import { fresh } from "../node/testing/harness.ts";
 import { interceptCall } from "../node/testing/local-peers.ts";
 import { until } from "../platform/testing/wait.ts";
@@ -10,7 +13,9 @@ import { statusCall } from "../replica/status.ts";
 import { registerWriter } from "./register.ts";
 import { KeyRequests } from "./requests.ts";
 import { Rotation } from "./rotation.ts";
+import { certified, erase } from "./testing/erasing.ts";
 import { expectRefused, openPair, openSingle, storeValue } from "./testing/group.ts";
+import { Providers } from "./testing/providers.ts";
 
 test("rotation: the key is not activated until a follower has unwrapped it", async () => {
   const { leader, follower } = await openPair({ keks: ["test:a"] });
@@ -116,6 +121,44 @@ test("rotation: a key with few epochs left is replaced, at startup and while ser
   await until(() => node.keys.keyring().active.log === 4);
 });
 
+test("rotation: the leader replaces a key under which a follower has few epochs left", async () => {
+  const { leader, follower } = await openPair();
+  await follower.replica.node.keeper.raiseEpochs(new Map([[1, epochRotateAt]]));
+  await follower.keys.registerWriter(fresh());
+  await until(() => leader.keys.keyring().active.storage !== 1);
+});
+
+/** With four of these KEKs, fifty keys fill the keyring. */
+const openBulky: OpenKek = async (spec) => {
+  const kek = await new Providers().open(spec);
+  const padding = Buffer.alloc(3800);
+  return {
+    ...kek,
+    wrap: async (dek, binding) => Buffer.concat([padding, await kek.wrap(dek, binding)]),
+    unwrap: (wrapped, binding) => kek.unwrap(wrapped.subarray(padding.length), binding),
+  };
+};
+
+test("rotation: it stops while the keyring can still recover", { tags: "slow" }, async () => {
+  const keks = [..."abcde"].map((letter) => `test:${letter}`);
+  const deps = { openKek: openBulky };
+  const first = await openSingle({ keks: keks.slice(1) }, deps);
+  const node = await openSingle({ keks }, deps, first.disk.fork({ kind: "kept" }));
+  const rotation = new Rotation(new KeyRequests(node.replica));
+  const fill = async (rotate: () => Promise<unknown>): Promise<void> => {
+    for (let n = 0; n < 50; n++) await rotate();
+  };
+  expect(node.node.status().nearLimits).toBeUndefined();
+  await expect(fill(() => rotation.because("age", "log"))).rejects.toThrow(/KEYRING_FULL.*75 %/);
+  expect(node.node.status().nearLimits).toEqual(["keyring"]);
+  await expect(fill(() => node.keys.rotate(fresh(), "log", 0))).rejects.toThrow(/95 %/);
+  await expectRefused(node, (id) => node.keys.addKek(id, keks[0]), "KEYRING_FULL");
+  expect(node.disk.readFile("/data/encryption/keys.json").length).toBeLessThan(2 ** 20);
+  await certified(node, await erase(node));
+  expect(node.node.status().nearLimits).toBeUndefined();
+  await rotation.because("age", "log");
+});
+
 test("rotation: a key that has encrypted its limit of bytes is replaced", async () => {
   const node = await openSingle({ rotateAfter: ["storage:32kb"] });
   await node.run("set", "large", Buffer.alloc(40_000));
@@ -138,4 +181,19 @@ test("registration: leader and follower continue their stores with a new epoch",
     await keys.registerWriter(fresh());
     expect(replica.storageKeys.active().epoch).toBeGreaterThan(epoch);
   }
+});
+
+test("registration: leader and follower repeat the last epoch while a KEK is missing", async () => {
+  const { cluster, leader, follower } = await openPair();
+  for (const node of [leader, follower]) {
+    node.kek("test:b").gone = true;
+    await node.replica.node.keeper.raiseEpochs(new Map([1, 2].map((id) => [id, epochMax])));
+    for (let n = 0; n < 2; n++) await node.keys.registerWriter(fresh());
+  }
+  await storeValue(leader, follower);
+  cluster.depose();
+  const next = await leaderOf([leader, follower]);
+  expect(await next.run("append", "k", "w")).toBe(":2\r\n");
+  await inStep([leader, follower]);
+  expect(next.node.status()).toMatchObject({ active: { storage: 1 }, nearLimits: ["epochs"] });
 });

@@ -12,6 +12,7 @@ import { assert } from "../base/assert.ts";
 import type { KeyId } from "../base/brand.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { ControlEvent } from "../control/history.ts";
+import { keyringShare, keyringShares, requireKeyringShare } from "../control/keyring-size.ts";
 import {
   pendingRotation,
   planActivation,
@@ -27,6 +28,9 @@ import { awaitApplied, flushMembers, requireHeld } from "./members.ts";
 import { doneBefore, type KeyRequests, reused } from "./requests.ts";
 
 type Rotated = Applied & { readonly keyId: number };
+
+/** The reasons of `--rotate-after` and `--rotate-on-startup`, which recur without an end. */
+const routineReasons: ReadonlySet<string> = new Set(["age", "bytes", "writes", "startup"]);
 
 export class Rotation {
   private readonly requests: KeyRequests;
@@ -45,7 +49,7 @@ export class Rotation {
     return this.requests.mutate(
       request,
       (event) => this.known(event, purpose),
-      (id) => this.once(id, purpose, ifActive, without),
+      (id) => this.once(id, purpose, ifActive, keyringShares.operator, without),
     );
   }
 
@@ -60,7 +64,8 @@ export class Rotation {
       const event = this.requests.replica.control.history.find(request);
       if (event !== null) return this.known(event, purpose);
       await passGate(this.requests.replica);
-      const rotated = await this.once(request, purpose, active);
+      const shareMax = routineReasons.has(reason) ? keyringShares.policy : keyringShares.essential;
+      const rotated = await this.once(request, purpose, active, shareMax);
       const detail = { keyId: rotated.keyId, purpose, reason };
       this.requests.replica.node.audit.note({ event: "keys", what: "rotate", detail });
       return rotated;
@@ -95,6 +100,7 @@ export class Rotation {
     request: Buffer,
     purpose: RotatedPurpose,
     ifActive: number,
+    shareMax: number,
     without: readonly string[] = [],
   ): Promise<Rotated> {
     const { control } = this.requests.replica;
@@ -103,6 +109,8 @@ export class Rotation {
     if (ifActive !== 0 && active.id !== ifActive)
       return { keyId: active.id, appliedIndex: active.activated, changed: false };
     const kekIds = successorKeks(active, without);
+    if (pendingRotation(control, purpose, kekIds) === null)
+      requireKeyringShare(keyringShare(control.keys.values()), shareMax);
     // An expired key would be copied to the new storage key, and its name logged under the new log
     // key.
     if (purpose !== "peer") await this.requests.replica.maintenance.deleteExpired();

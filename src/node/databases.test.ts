@@ -1,9 +1,10 @@
 // Goal: the number of databases is durable state that only grows, and the new databases are like
-// the first 16.
+// the first 16. Flushes cannot use up their ids unnoticed.
 // Method: a node on an in-memory disk, with scripts that select a database.
 // @module-tag virtual-time
 import { expect, test, vi } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { keyspaceIdsMax } from "../state/keyspace/databases.ts";
 import { replicaOf } from "./restore/testing/rig.ts";
 import { openTestNode } from "./testing/harness.ts";
 
@@ -45,4 +46,21 @@ test("databases: the keys of a flushed one are not live again after a restart", 
   const second = await openTestNode(disk);
   expect(replicaOf(second).store.liveRecords([])).toBe(stored - 1);
   await second.node.close();
+});
+
+test("databases: after the last id, a flush fails as a whole, and the node restarts", async () => {
+  const disk = new MemoryDisk();
+  const first = await openTestNode(disk);
+  expect(first.node.status().nearLimits).toBeUndefined();
+  replicaOf(first).databases.nextId = keyspaceIdsMax - 17;
+  expect(await first.run("flushall")).toBe("+OK\r\n");
+  await first.run("set", "k", "v");
+  await first.node.close();
+  const { node, run } = await openTestNode(disk);
+  expect(node.status().nearLimits).toEqual(["flushes"]);
+  expect(await run("flushall")).toMatch(/^-ERR .* nothing was deleted/);
+  expect(await run("dbsize")).toBe(":1\r\n");
+  expect(await run("flushdb")).toBe("+OK\r\n");
+  expect(await run("flushdb")).toMatch(/^-ERR .* nothing was deleted/);
+  await node.close();
 });

@@ -30,7 +30,7 @@ import {
 } from "../control/document.ts";
 import type { Encryption } from "../control/guards.ts";
 import { documentOf } from "../control/keyring-file.ts";
-import { epochMax, identityOf } from "../control/planning.ts";
+import { identityOf } from "../control/planning.ts";
 import { planRebuild } from "../control/reconcile.ts";
 import { fromRecords } from "../control/restore.ts";
 import { controlRows } from "../control/row-text.ts";
@@ -39,6 +39,7 @@ import type { Keystore } from "../crypto/keystore.ts";
 import { type Bootstrap, bootstrapIn, controlOpcodes } from "../formats/codec/control.ts";
 import { decodeKeyChange, keyChangeIn } from "../formats/codec/key-change.ts";
 import { entryHeaderBytes } from "../formats/codec/log-entry.ts";
+import { epochMax } from "../formats/codec/registration.ts";
 import { purposes } from "../formats/codec/wrapped-keys.ts";
 import type { Primitives } from "../platform/crypto/primitives.ts";
 import { systemScheduler } from "../platform/process/scheduler.ts";

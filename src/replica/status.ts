@@ -23,6 +23,7 @@ import type { ApplyLoop } from "./apply/apply-loop.ts";
 import type { DiskSpace } from "./flush/disk-space.ts";
 import type { Flusher } from "./flush/flusher.ts";
 import { hasPlaintextEntries } from "./keystate/key-usage.ts";
+import { nearLimits } from "./keystate/near-limits.ts";
 import { type FormatSource, oldFormatKeys } from "./keystate/old-format.ts";
 import type { NodeContext } from "./node-context.ts";
 import type { Proposer } from "./propose/proposer.ts";
@@ -89,6 +90,7 @@ export function statusOf(group: StatusSource): NodeStatus {
   const redisReplicas = group.redisReplicas?.status() ?? null;
   const auditKey = node.keystore.auditSigner(control.active("peer")?.id ?? 0)?.publicKey;
   const oldKeys = oldFormatKeys(group).map(({ id }) => id);
+  const limits = nearLimits(control, databases);
   const failingJobs = group.jobs.failing;
   return {
     nodeId: document.nodeId,
@@ -120,6 +122,7 @@ export function statusOf(group: StatusSource): NodeStatus {
     featureLevel: control.featureLevel,
     featureLevelMax: node.build.levelMax,
     ...(oldKeys.length === 0 ? {} : { oldFormatKeys: oldKeys }),
+    ...(limits.length === 0 ? {} : { nearLimits: limits }),
     ...(auditKey === undefined ? {} : { auditKey }),
     ...(failingJobs.length === 0 ? {} : { failingJobs }),
     ...(redisReplicas === null ? {} : { redisReplicas }),

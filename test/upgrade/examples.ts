@@ -36,7 +36,9 @@ type WithoutExample =
   | "standalone-identity"
   | "opaque-store"
   | "padded-entries"
-  | "erased-watch-filter";
+  | "erased-watch-filter"
+  | "checked-counters"
+  | "repeated-last-epoch";
 
 const table: Record<Exclude<Feature, WithoutExample>, Omit<Example, "feature">> = {
   "json-condition-any-match": {

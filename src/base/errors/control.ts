@@ -118,7 +118,10 @@ export const controlErrors = {
     retryable: false,
     what: "this node has run out of incarnation numbers (one per start) under a key",
     kept: "no nonce was reused",
-    todo: "rotate the key from another node, or restore from a backup into a new cluster",
+    todo:
+      "if another node serves, run `strongroom keys rotate storage` and `strongroom keys rotate " +
+      "log` there. Otherwise restore the backup with another --node-id. Feature level 3 has no " +
+      "such limit",
   },
   WRITER_CLONED: {
     retryable: false,
@@ -302,9 +305,11 @@ export const controlErrors = {
   },
   CONTROL_KEYRING_FULL: {
     retryable: false,
-    what: "the keyring has reached its maximum number of keys",
-    kept: "the keyring was not changed",
-    todo: "move the data to a new cluster through a backup",
+    what: "the keyring has no room for more keys",
+    kept: "the keyring was not changed, and the active keys stay in use",
+    todo:
+      "retire old keys with `strongroom keys retire ID`, or all at once with `strongroom erase " +
+      "--wait`. If that makes no room, import the data into a new database",
   },
   CONTROL_REGISTRATION_FOREIGN: {
     retryable: false,

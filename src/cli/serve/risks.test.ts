@@ -149,6 +149,12 @@ test("risks: a certificate is reported from 30 days before it expires", () => {
   ]);
 });
 
+test("risks: each counter that is running out is reported", () => {
+  const found = risks({}, { nearLimits: ["keyring", "flushes"] });
+  expect(brief(found)).toBe("near-limit serious,near-limit serious");
+  expect(found[0].todo).toContain("retire");
+});
+
 test("risks: an old feature level is reported with the fixes that it lacks", () => {
   const found = risks({}, { featureLevel: 1 }).slice(1);
   expect(found).toMatchObject([{ name: "old-feature-level", level: "advisory" }]);

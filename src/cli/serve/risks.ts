@@ -10,7 +10,7 @@ import { hasFeature, missingAt } from "../../base/feature-level.ts";
 import type { Disk } from "../../base/ports.ts";
 import { splitSpec } from "../../crypto/kek/spec.ts";
 import type { CertificateExpiry } from "../../platform/net/expiry.ts";
-import type { ClusterStatus } from "../../replica/api/api.ts";
+import type { ClusterStatus, NearLimit } from "../../replica/api/api.ts";
 import type { BackupStatus } from "../../replica/api/backup-api.ts";
 import type { KeyringInfo } from "../../replica/api/key-api.ts";
 import type { Risk } from "../../servers/admin/doctor/risks.ts";
@@ -22,6 +22,7 @@ import type { Settings } from "../settings/resolve.ts";
 const dayMs = 86_400_000;
 /** NIST SP 800-57 Part 1, section 5.3.6, allows two years at most. Most audits expect one. */
 const keyDaysMax = 365;
+const namedKeysMax = 20;
 const drillDaysMax = 90;
 const certificateDaysMin = 30;
 
@@ -132,6 +133,7 @@ export interface RiskFacts {
   readonly nowMs: number;
   readonly featureLevel: number;
   readonly oldFormatKeys?: readonly number[] | undefined;
+  readonly nearLimits?: readonly NearLimit[] | undefined;
   readonly maySwapInPlaintext: boolean;
   readonly certificates: readonly CertificateExpiry[];
   readonly keyring: Pick<KeyringInfo, "keys">;
@@ -152,6 +154,8 @@ function keyRisks({ keyring, nowMs }: RiskFacts): Found {
     .filter(({ createdMs }) => createdMs > 0 && nowMs - createdMs > keyDaysMax * dayMs);
   const active = old.filter(({ state }) => state === "active");
   const replaced = old.filter(({ state }) => state !== "active").map(({ id }) => id);
+  const named =
+    replaced.length > namedKeysMax ? [...replaced.slice(0, namedKeysMax), "…"] : replaced;
   return [
     keys.some(({ kekIds }) => kekIds.length === 1) && {
       name: "single-kek",
@@ -172,7 +176,7 @@ function keyRisks({ keyring, nowMs }: RiskFacts): Found {
     replaced.length > 0 && {
       name: "old-key",
       level: "advisory",
-      what: `replaced keys are more than a year old, but not retired (${replaced.join(", ")})`,
+      what: `replaced keys are more than a year old, but not retired (${named.join(", ")})`,
       todo: "run `strongroom keys rewrite ID` and `strongroom keys retire ID` for each of them",
     },
   ];
@@ -226,6 +230,29 @@ function levelRisks({ featureLevel, keyring, clients, oldFormatKeys }: RiskFacts
         "nodes have this version and you will not downgrade (docs/operations/upgrade.md)",
     },
   ];
+}
+
+const limitTexts: Readonly<Record<NearLimit, Pick<Risk, "what" | "todo">>> = {
+  keyring: {
+    what: "the keyring is more than half full, and automatic rotations stop at three quarters",
+    todo: "retire the old keys with `strongroom erase --wait` (docs/operations/rotate.md)",
+  },
+  epochs: {
+    what: "a node has used almost all of its 65,535 starts under the current keys",
+    todo: "fix the cause of `rotation-failed`, or encrypt the database (docs/operations/sizing.md)",
+  },
+  flushes: {
+    what: "FLUSHDB and FLUSHALL have used half of the 1.8 billion flushes that a database allows",
+    todo: "flush less often, and complete any upgrade (docs/operations/sizing.md)",
+  },
+};
+
+function limitRisks({ nearLimits = [] }: RiskFacts): Found {
+  return nearLimits.map((limit) => ({
+    name: "near-limit",
+    level: "serious",
+    ...limitTexts[limit],
+  }));
 }
 
 function memoryRisks({ maySwapInPlaintext }: RiskFacts): Found {
@@ -379,6 +406,7 @@ export function risksOf(settings: Settings, placement: readonly Risk[], facts: R
     ...keyRisks(facts),
     ...migrationRisks(facts),
     ...levelRisks(facts),
+    ...limitRisks(facts),
   ].filter((one) => one !== false);
   return found.filter(({ name }) => !settings["accept-risk"].includes(name));
 }

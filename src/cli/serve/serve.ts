@@ -257,11 +257,12 @@ function riskFacts(
   node: ServedNode,
   redis: RedisServer | null,
 ): RiskFacts {
-  const { backup, cluster, featureLevel, oldFormatKeys } = node.metrics().status;
+  const { backup, cluster, featureLevel, oldFormatKeys, nearLimits } = node.metrics().status;
   return {
     nowMs: clock.nowMs(),
     featureLevel,
     oldFormatKeys,
+    nearLimits,
     keyring: node.keys.keyring(),
     maySwapInPlaintext: maySwapInPlaintext(disk),
     certificates: usedCertificates.list(),

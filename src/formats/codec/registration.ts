@@ -10,6 +10,7 @@ import type { Epoch, FullNodeId, NodeId16, SessionId } from "../../base/brand.ts
 import type { ByteReader, ByteWriter } from "../../base/bytes.ts";
 import { StrongroomError } from "../../base/errors.ts";
 
+export const epochMax = 0xffff;
 export const saltBytes = 32;
 export const registrationBytes = 46;
 /** Maximum number of registrations in one entry: one per slot of a very large cluster. */
@@ -37,7 +38,7 @@ export function sessionIdOf(salt: Uint8Array, sha256: (data: Uint8Array) => Buff
 export function writeRegistration(writer: ByteWriter, registration: Registration): void {
   const { dek, fullNodeId, epoch, salt } = registration;
   assertInteger(dek, { min: 0, max: 0xffff_ffff });
-  assertInteger(epoch, { min: 1, max: 0xffff });
+  assertInteger(epoch, { min: 1, max: epochMax });
   assert(salt.length === saltBytes);
   writer.u32(dek).u64(fullNodeId).u16(epoch).bytes(salt);
 }

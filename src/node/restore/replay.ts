@@ -23,12 +23,13 @@ import {
 } from "../../control/document.ts";
 import { KeyringFileKeeper } from "../../control/keeper.ts";
 import { macSource } from "../../control/macs.ts";
-import { epochMax, identityOf } from "../../control/planning.ts";
+import { identityOf } from "../../control/planning.ts";
 import type { KekSet } from "../../crypto/kek/kek-set.ts";
 import { Keystore } from "../../crypto/keystore.ts";
 import type { Base } from "../../formats/backup/content.ts";
 import type { ShippedEntry } from "../../formats/backup/entries.ts";
 import { keyChangeIn } from "../../formats/codec/key-change.ts";
+import { epochMax } from "../../formats/codec/registration.ts";
 import { folders, keyringGroup } from "../../replica/api/data-directory.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import type { Replica } from "../../replica/replica.ts";

@@ -139,6 +139,9 @@ export interface KeyStatus {
   readonly records: number;
 }
 
+/** A counter that is running out. */
+export type NearLimit = "keyring" | "epochs" | "flushes";
+
 export interface NodeStatus {
   readonly nodeId: string;
   readonly clusterId: string;
@@ -178,6 +181,8 @@ export interface NodeStatus {
   readonly featureLevelMax: number;
   /** After an upgrade, the keys that may still have files in an old format. Absent if none. */
   readonly oldFormatKeys?: readonly number[];
+  /** Absent if there are none. The admin port reports them as risks instead. */
+  readonly nearLimits?: readonly NearLimit[];
   /** Absent for a node with an embedded log. */
   readonly cluster?: ClusterStatus;
   /** Absent until the node is serving. */

@@ -282,8 +282,12 @@ export interface Keyspace extends Features {
   /** Replicated data that clients cannot access directly, such as scripts. */
   readonly internal: Database;
   readonly budget: Budget;
-  /** Empties the database in constant time, for FLUSHDB. Database 0 also loses its indexes. */
-  flush(database: number): void;
+  /**
+   * Empties `count` databases (default 1), each in constant time. Database 0 also loses its
+   * indexes.
+   * @throws CommandError, before any change, if too few keyspace ids are left.
+   */
+  flush(first: number, count?: number): void;
   /** SWAPDB, O(1). */
   swap(one: number, other: number): void;
 }

@@ -11,6 +11,7 @@ import type { Budget } from "./budget.ts";
 import { commandPrice } from "./budget.ts";
 import { Draws } from "./draws.ts";
 import { databasesDefault, databasesMax, EncodingLimits } from "./encoding-limits.ts";
+import { CommandError } from "./errors.ts";
 import type { Execution } from "./execution.ts";
 import { ImpliedEvents, type KeyEventListener } from "./implied-events.ts";
 import { dropAllIndexes } from "./index-rows.ts";
@@ -29,11 +30,14 @@ import { TimedHashes } from "./timed-hashes.ts";
 import { Collections } from "./types/collections.ts";
 
 /**
- * The first keyspace id for databases beyond the default count. FLUSHDB never allocates ids this
- * high.
+ * Hazard: the ids above this one belong to the databases beyond the default count, and to the
+ * internal database. A flush that assigned one of them would give clients that database's keys.
  */
+export const keyspaceIdsMax = 0x7000_0000;
+
+/** The keyspace id of a database that has never been flushed or swapped. */
 export const firstIdOf = (number: number): number =>
-  number < databasesDefault ? number + 1 : 0x7000_0000 + number;
+  number < databasesDefault ? number + 1 : keyspaceIdsMax + number;
 
 export class Databases implements Keyspace, SharedState {
   /** All keys known to this node. */
@@ -176,8 +180,17 @@ export class Databases implements Keyspace, SharedState {
     return keyspace === internalKeyspace || isAmong(this.ids, keyspace);
   }
 
-  flush(database: number): void {
+  flush(first: number, count = 1): void {
     this.execution.assertApplying();
+    if (this.nextId + count > keyspaceIdsMax && this.has("checked-counters"))
+      throw new CommandError(
+        "ERR this database cannot be flushed any more often, so nothing was deleted. " +
+          "Use SCAN and UNLINK, or import the data into a new database",
+      );
+    for (let database = first; database < first + count; database++) this.empty(database);
+  }
+
+  private empty(database: number): void {
     assertInteger(database, { min: 0, max: this.databaseCount - 1 });
     this.droppedKeyspaces.push(this.ids[database]);
     this.ids[database] = this.nextId++;

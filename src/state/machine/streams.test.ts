@@ -1,6 +1,8 @@
 // Goal: no numbers in the commands for streams can stop the state machine, and so all replicas. The
 // records of idempotent production and of CLAIM are removed when they are no longer needed.
 import { expect, test } from "vitest";
+import { groupOf } from "../keyspace/streams/groups.ts";
+import { openOrNew } from "../keyspace/streams/stream.ts";
 import { command, Rig } from "./testing/rig.ts";
 
 const int64Max = "9223372036854775807";
@@ -52,4 +54,33 @@ test("streams: acknowledged entries leave no records in a group that was read wi
   ]);
   rig.batch(13, line("xgroup|delconsumer s g c"), line("xack s g 1 3"));
   expect(recordsOf(rig)).toBe(before);
+});
+
+test("streams: the last numbers of groups and consumers work, and then commands fail", () => {
+  const rig = new Rig();
+  const lines = (...texts: string[]) => rig.replies(1, ...texts.map(line));
+  lines("xadd s 1 f v", "xadd t 1 f v", "xgroup|create s g 0", "xgroup|create t g 0");
+  rig.databases.execution.enter("apply", 1);
+  const stream = openOrNew(rig.databases.database(0).stream(Buffer.from("s")));
+  const group = groupOf(stream, Buffer.from("g")) ?? expect.unreachable();
+  Reflect.set(group, "lastConsumer", 2 ** 32 - 3);
+  group.save();
+  stream.header.lastGroup = 2 ** 31 - 3;
+  stream.save();
+  const tooMany = expect.stringContaining("too many");
+  const entry = '[["s" [["1-0" ["f" "v"]]]]]';
+  expect(lines("xgroup|create s last 0", "xgroup|create s more 0")).toEqual(["OK", tooMany]);
+  expect(lines("xreadgroup group last c streams s >", "xgroup|destroy s last")).toEqual([
+    entry,
+    "1",
+  ]);
+  expect(lines("xreadgroup group g last streams s >")).toEqual([entry]);
+  expect(
+    lines(
+      "xgroup|createconsumer s g c",
+      "xclaim s g c 0 1",
+      "xreadgroup group g c streams t s > >",
+    ),
+  ).toEqual([tooMany, tooMany, tooMany]);
+  expect(lines("xgroup|delconsumer t g c", "xgroup|delconsumer s g last")).toEqual(["0", "1"]);
 });

@@ -29,6 +29,7 @@ export const riskAreas = {
   "backup-unchecked": "backup",
   "no-drill": "backup",
   "old-feature-level": "service",
+  "near-limit": "service",
 } as const;
 
 export type RiskName = keyof typeof riskAreas;

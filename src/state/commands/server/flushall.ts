@@ -25,7 +25,7 @@ export const flushall = defineCommand<null>({
   arguments: "flush-type?{async=^4.0.0|sync=^6.2.0}",
   parse: parseFlush,
   run({ keyspace }, _, reply) {
-    for (let number = 0; number < keyspace.databaseCount; number++) keyspace.flush(number);
+    keyspace.flush(0, keyspace.databaseCount);
     reply.ok();
   },
 });

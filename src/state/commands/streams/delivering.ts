@@ -24,6 +24,7 @@ export function consumerOf(db: Database, key: Buffer, group: Group, name: Buffer
     group.saveConsumer(found);
     return found;
   }
+  group.requireConsumerNumber(db, name);
   const added = group.addConsumer(name, db.nowMs);
   group.save();
   db.notify("t", "xgroup-createconsumer", key);

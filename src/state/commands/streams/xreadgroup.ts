@@ -58,6 +58,8 @@ function deliver(db: Database, call: ReadCall): Found[] {
     return { key, group, consumer, count, acknowledges, claimMs, after };
   });
   requireBudgetForAll(db, deliveries);
+  // An error must not follow a delivery from an earlier stream.
+  for (const { group, consumer } of deliveries) group.requireConsumerNumber(db, consumer);
   const found: Found[] = [];
   for (const delivery of deliveries) {
     const { after } = delivery;

@@ -5,8 +5,10 @@
  */
 
 import { getSafe64, putSafe64, putU32 } from "../../../base/bytes.ts";
+import type { Features } from "../../../base/feature-level.ts";
 import { type Budget, commandPrice } from "../budget.ts";
 import { Slices } from "../byte-strings.ts";
+import { CommandError } from "../errors.ts";
 import { Members } from "../members.ts";
 import { copyBytes } from "../pages/page/layout.ts";
 import { compareIds, copyId, idBytes, zeroId } from "./ids.ts";
@@ -18,6 +20,9 @@ const numberBytes = 4;
 const groupFlag = { hasAges: 1, isInRange: 2 } as const;
 /** Added to a group's number for the records that map consumer numbers to names. */
 const namesBase = 2 ** 31;
+/** The following number must also fit into a key, where it marks the end of a range. */
+const groupNumberMax = namesBase - 2;
+const consumerNumberMax = 2 ** 32 - 2;
 export const unknownReads = -1n;
 /** Used instead of a consumer's number if XNACK has released the entry. */
 export const noConsumer = 0;
@@ -201,6 +206,18 @@ export class Group {
   consumer(name: Buffer): Consumer | null {
     const bytes = this.stream.records.get(section.consumers, keyOf(this.number, null, name));
     return bytes === null ? null : readConsumer(name, bytes);
+  }
+
+  /**
+   * Call before `addConsumer`.
+   * @throws CommandError if the consumer is new and no number is left, as none is ever reused.
+   */
+  requireConsumerNumber(features: Features, name: Buffer): void {
+    if (this.lastConsumer < consumerNumberMax || !features.has("checked-counters")) return;
+    if (this.consumer(name) !== null) return;
+    throw new CommandError(
+      "ERR this group has had too many consumers. DUMP and RESTORE its stream",
+    );
   }
 
   /** Adds a consumer. Call `save` on the group afterwards. */
@@ -451,6 +468,12 @@ export function groupsOf(stream: Stream): Group[] {
     groups.push(Group.read(stream, name, value.subarray(at, valueEnd)));
   });
   return groups;
+}
+
+/** Call before `addGroup`. @throws CommandError, because numbers are never reused. */
+export function requireGroupNumber(features: Features, { header }: Stream): void {
+  if (header.lastGroup < groupNumberMax || !features.has("checked-counters")) return;
+  throw new CommandError("ERR this stream has had too many groups. DUMP and RESTORE it");
 }
 
 /** Adds a group. The caller must save the stream. */
