@@ -4,6 +4,7 @@
  * @module
  */
 import assert from "node:assert/strict";
+import { createAged } from "../../src/node/testing/aged.ts";
 import { filesWithPlaintext, requireAlarm } from "./checks.ts";
 import type { Operator } from "./operator.ts";
 import { restore } from "./procedures/backup.ts";
@@ -53,11 +54,18 @@ async function migrated(operator: Operator): Promise<void> {
   await recover(operator);
 }
 
-/** docs/operations/attach-detach.md, or machines.md. */
+/** docs/operations/attach-detach.md, or machines.md. The node has already run for years. */
 async function converted(operator: Operator): Promise<void> {
   const { cluster, choices } = operator;
   cluster.isSingleNode = true;
   const at = cluster.add(0);
+  const { dataDir, stateDir } = at;
+  const sizes = { cacheBytes: 16 << 20, valueBytesMax: 1 << 20, compress: false, worker: false };
+  await createAged(
+    { dataDir, stateDir, keks: cluster.keks, encryption: "on", ...sizes },
+    {},
+    2 ** 32,
+  );
   await found(operator, [at]);
   await rotate(operator, "log");
   await (choices.once(2) ? cluster.stop(at) : cluster.kill([at]));

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
 import { parseExpectedHead } from "../../backup/read/expected-head.ts";
 import { type Finding, findCommands, loggedCommands } from "../../backup/read/find.ts";
-import { recover, TestCluster } from "../../cluster/testing/nodes.ts";
+import { hashOf, recover, TestCluster } from "../../cluster/testing/nodes.ts";
 import { recordName } from "../../formats/backup/names.ts";
 import { erase, untilState } from "../../key-management/testing/erasing.ts";
 import { openObjectStore } from "../../platform/objects/open.ts";
@@ -18,6 +18,7 @@ import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
 import { sized } from "../../platform/testing/sized.ts";
 import { until } from "../../platform/testing/wait.ts";
+import { createAged } from "../testing/aged.ts";
 import type { TestNode } from "../testing/harness.ts";
 import { smallOptions } from "../testing/harness.ts";
 import { drill } from "./drill.ts";
@@ -345,4 +346,31 @@ test("a search finds commands by their keys, also in transactions", async () => 
   ]);
   expect(await find("del")).toHaveLength(1);
   expect(() => loggedCommands("get")).toThrow("CONFIG_INVALID");
+});
+
+test.each([31, 32, 47])("restore: a node and its backup pass the log index 2^%i", async (bits) => {
+  const rig = new BackupRig(new MemoryObjects());
+  const disk = new MemoryDisk();
+  const { destination: _, ...deps } = rig.deps;
+  await createAged({ ...smallOptions, keks: rig.keks }, { ...deps, disk }, 2 ** bits);
+  const node = await rig.open(disk);
+  await shipped(node);
+  const indexes = [];
+  for (let n = 0; n < 60; n++) {
+    await node.exec(
+      ["incr", "n"],
+      ["set", `k${n % 7}`, `${n}`.repeat(2000)],
+      ["rpush", "l", `${n}`],
+    );
+    indexes.push(node.node.status().appliedIndex);
+  }
+  expect([indexes[0] < 2 ** bits, indexes[50] > 2 ** bits]).toEqual([true, true]);
+  await shipped(node);
+  const crashed = await rig.openAlone(disk.fork({ kind: "kept" }));
+  expect(hashOf(crashed)).toBe(hashOf(node));
+  await crashed.node.close();
+  await node.node.close();
+  const restored = await rig.openAlone(await rig.restore({ target: atIndex(indexes[50]) }));
+  expect(await counter(restored)).toBe(":51\r\n");
+  await restored.node.close();
 });

@@ -58,7 +58,8 @@ const bytesOf = ({ key, value }: Version): number =>
   key.length + (value?.length ?? 0) + versionBytes;
 
 export class EtcdStore {
-  revision = 1;
+  /** As after years of use, so that revisions soon pass 32 bits. */
+  revision = 2 ** 32 - 20;
   compacted = 0;
   /** All versions that no compaction has removed, by revision. */
   history: Version[] = [];

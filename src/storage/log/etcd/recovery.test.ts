@@ -89,7 +89,7 @@ test("founding: a node offers itself only to a blank group", () =>
   checkConditions({
     prepare: async (etcd) => () => recoveryOn(etcd).offer("a:1"),
     rivals: signsOfUse,
-    won: new Map([["a:1", 2]]),
+    won: new Map([["a:1", new ModelEtcd().store.revision + 1]]),
     lost: null,
   }));
 
