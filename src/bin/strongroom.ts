@@ -83,11 +83,9 @@ function homeOrNone(): string {
 
 function alarmOf(logger: Logger): AlarmListener {
   return (event, detail, error) => {
-    // Every node that joins a cluster receives a snapshot.
-    logger[event === "snapshot-received" ? "info" : "error"](
-      { event, detail },
-      alarmMessages[event],
-    );
+    // These are steps of every join, and of every recovery.
+    const isRoutine = event === "snapshot-received" || event === "log-continued";
+    logger[isRoutine ? "info" : "error"]({ event, detail }, alarmMessages[event]);
     // After a failed write the process must stop, because the state of the disk is unknown.
     const failedWrites = ["LOG_WRITE_FAILED", "STORE_WRITE_FAILED", "STORE_TAIL_CHANGED"] as const;
     if (event === "halted" && isStrongroomError(error, ...failedWrites))

@@ -240,9 +240,11 @@ test("recover: a newer backup is noticed before anything stops", { timeout }, as
   const running = run(init);
   expect(await survivor.call("GET", "only in the backup")).toBe("1");
 
-  const unmounted = `--backup=${temporaryFolder()}`;
-  survivor.start("cluster", "recover", "--lost", "none", "--yes", unmounted);
-  await survivor.fails("RECOVERY_BACKUP_UNCHECKED");
+  // The backup of the other tests has the same KEK, but belongs to another database.
+  for (const wrong of [temporaryFolder(), shared.backup]) {
+    survivor.start("cluster", "recover", "--lost", "none", "--yes", `--backup=${wrong}`);
+    await survivor.fails("RECOVERY_BACKUP_UNCHECKED");
+  }
   expect(await survivor.call("SET", "still serving", "1")).toBe("OK");
   await running.stop("SIGKILL");
 });

@@ -139,7 +139,8 @@ function findLines(found: readonly Found[], total: number, all: readonly Timelin
   return [
     ...(total > found.length ? [`the newest ${found.length} of ${total}:`] : []),
     ...renderTable([["group", "timeline", "index", "time", "db", "command"], ...rows]),
-    `To get the state before the last one: strongroom backup restore ${flags.join(" ")}`,
+    `To get the state before the last one, pass ${flags.join(" ")} to \`backup restore\`.`,
+    ...(flags.length > 1 || isDivided ? [] : ["For individual keys, use `backup restore-keys`."]),
   ];
 }
 

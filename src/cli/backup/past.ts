@@ -78,6 +78,10 @@ async function lastOf<Response extends { readonly progress?: proto.PastProgress 
       steps.progress(response.progress.step, response.progress.part);
     }
   } catch (error) {
+    if (isStrongroomError(error, "CONSOLE_LOGIN_REFUSED")) {
+      const todo = `put the password in ${passwordVariable}, and name the user with --user`;
+      throw new StrongroomError(error.code, "", { todo });
+    }
     throw stop.reason === null ? error : new StrongroomError("RESTORE_INTERRUPTED");
   } finally {
     steps.settle();

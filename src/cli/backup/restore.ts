@@ -2,6 +2,7 @@
  * `backup restore` and `backup export`: choose a state, write it, and print the next steps.
  * @module
  */
+
 import type { ErasureChoices } from "../../backup/read/erasures.ts";
 import { parseExpectedHead } from "../../backup/read/expected-head.ts";
 import { renderMs, type Target } from "../../backup/read/overview.ts";
@@ -17,6 +18,7 @@ import { folders } from "../../replica/api/data-directory.ts";
 import { clockStepMsMax } from "../../replica/propose/clock-vote.ts";
 import { type Dialect, timedHashVersion } from "../../state/commands/rdb/timed-hash.ts";
 import type { Options } from "../admin/target.ts";
+import { commandLine } from "../command-line.ts";
 import type { Settings } from "../settings/resolve.ts";
 import { renderBytes, renderTable } from "../table.ts";
 import { readPlanFile, writePlanFile } from "./plan-file.ts";
@@ -153,11 +155,13 @@ function ownCuts({ options, settings }: Session, all: readonly Cut[]): readonly 
   return cuts;
 }
 
-function adviceFor(restored: readonly RestoredGroup[], isCluster: boolean): string[] {
+function adviceFor(session: Session, restored: readonly RestoredGroup[], isCluster: boolean) {
+  const origin = { options: session.options, environment: session.context.environment };
+  const start = commandLine(origin, ["serve", "--data-dir", restored[0].dataDir]);
   if (!isCluster)
     return [
-      `Start it with \`strongroom serve --data-dir ${restored[0].dataDir}\` and the same --kek.`,
-      "It has no backup until you add --backup, which starts a new timeline.",
+      start.startsWith("`sudo") ? "Start the service." : `Start it with ${start}.`,
+      "That begins a new timeline in the backup. Add any other settings that the node should have.",
       "To make it the first machine of a cluster, use `cluster init` instead of `serve`.",
     ];
   const forMachines =
@@ -211,7 +215,7 @@ export async function restoreCommand(session: Session): Promise<number> {
     ...cutLines(cuts),
     ...restored.map(({ dataDir, keys }) => `restored ${keys} keys into ${dataDir}`),
     `only these KEKs open the data: ${kekIds.join(", ")}`,
-    ...adviceFor(restored, cluster),
+    ...adviceFor(session, restored, cluster),
   ]);
   return 0;
 }

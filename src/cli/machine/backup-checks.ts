@@ -16,7 +16,7 @@ import type { KeyringFileDocument } from "../../control/document.ts";
 import { readKeyringFile } from "../../control/keeper.ts";
 import type { Author } from "../../formats/backup/content.ts";
 import { loadPrimitives } from "../../platform/crypto/primitives.ts";
-import { within } from "../../platform/objects/objects.ts";
+import { withinAnswer } from "../../platform/objects/objects.ts";
 import { openObjectStore } from "../../platform/objects/open.ts";
 import { keepAliveScheduler, keepAliveTime } from "../../platform/process/scheduler.ts";
 import { ClusterKeys } from "../../storage/log/etcd/format/keys.ts";
@@ -50,13 +50,13 @@ async function withBackup<T>(
   const objects = openObjectStore(settings.backup, bucketOptionsOf(settings));
   try {
     const own = readKeyringFile(context.disk, settings["data-dir"])?.document;
-    if (own === undefined) return null;
+    if (own === undefined) throw new StrongroomError("SIDECAR_UNREADABLE", "it is missing");
     const primitives = loadPrimitives();
     return await host.withKeks(({ keks }) => work({ objects, primitives, keks }, own));
   } catch (error) {
     // Only the node can rebuild its keyring file.
     if (!isStrongroomError(error) || !error.code.startsWith("SIDECAR_")) throw error;
-    host.say(`the backup will be checked later: ${error.message}`);
+    host.say(`the backup can be checked only after the node has restarted: ${error.message}`);
     return null;
   } finally {
     objects.close();
@@ -86,13 +86,13 @@ export async function requireSilentBackup(host: Host): Promise<void> {
 
 /**
  * Asks the running node, or else reads its store.
- * @returns null if both fail, which leaves the decision to the node.
+ * @returns the reason if both fail.
  */
-async function nodeDataOf(host: Host, parts: BackupCheckParts): Promise<NodeData | null> {
+async function nodeDataOf(host: Host, parts: BackupCheckParts) {
   const { context, settings, request } = host;
-  const unknown = (error: unknown): null => {
+  const reason = (error: unknown): StrongroomError => {
     if (!isStrongroomError(error)) throw error;
-    return null;
+    return error;
   };
   const ask = async (): Promise<NodeData> => {
     const place = { dataDir: settings["data-dir"], stateDir: settings["state-dir"] };
@@ -100,11 +100,13 @@ async function nodeDataOf(host: Host, parts: BackupCheckParts): Promise<NodeData
     const { appliedIndex, backup } = (await client.status()).node;
     return { appliedIndex, hasBackup: backup !== undefined };
   };
-  const running = await withTimeout(keepAliveScheduler, statusMsMax, ask().catch(unknown));
-  if (running) return running;
+  const running = await withTimeout(keepAliveScheduler, statusMsMax, ask().catch(reason));
+  if (running !== undefined && !isStrongroomError(running)) return running;
   host.say(`opening ${settings["data-dir"]}, to compare it with the backup`);
   const withKeks = { ...settings, kek: [...host.kekSpecs] };
-  return parts.inspectStore(withKeks, { ...request.environment }).catch(unknown);
+  const stored = await parts.inspectStore(withKeks, { ...request.environment }).catch(reason);
+  if (isStrongroomError(stored)) host.say(`its data cannot be read yet: ${stored.message}`);
+  return stored;
 }
 
 /**
@@ -130,14 +132,16 @@ export async function requireCurrentData(host: Host, parts: BackupCheckParts): P
   const { backup } = host.settings;
   const found = await withBackup(host, async (reader, own) => {
     host.say("comparing this machine's data with the backup");
-    const deadline = { url: reader.objects.url, ms: answerMsMax };
-    const heads = await within(deadline, (signal) => readableHeads({ ...reader, signal }, 0));
-    return { heads, own };
+    const all = await withinAnswer(reader.objects, answerMsMax, (objects, signal) =>
+      readableHeads({ ...reader, objects, signal }, 0),
+    );
+    return { heads: all.filter(({ header }) => own.cluster.equals(header.database)), own };
   }).catch((error) => {
     throw isOutage(error) ? unchecked(error.message) : error;
   });
   if (backup === undefined || found?.heads.length === 0) {
-    if ((await nodeDataOf(host, parts))?.hasBackup !== true) return;
+    const data = await nodeDataOf(host, parts);
+    if (isStrongroomError(data) || !data.hasBackup) return;
     throw unchecked(backup ? `${backup} has no timeline of this cluster` : "--backup is not set");
   }
   if (found === null) return;
@@ -149,7 +153,11 @@ export async function requireCurrentData(host: Host, parts: BackupCheckParts): P
   const { lastIndex, timeMs } = newest.content;
   if (mayBeInEtcd(host, lastIndex)) return;
   const data = await nodeDataOf(host, parts);
-  if (data === null || data.appliedIndex >= lastIndex) return;
+  if (isStrongroomError(data, "DATA_DIR_IN_USE")) {
+    const why = `its entry ${lastIndex} is not in etcd, and the node does not respond, so stop it`;
+    throw unchecked(why);
+  }
+  if (isStrongroomError(data) || data.appliedIndex >= lastIndex) return;
   const detail =
     `timeline ${newest.header.timeline} ends with entry ${lastIndex} at ` +
     `${new Date(timeMs).toISOString()}, and this machine's node has entry ${data.appliedIndex}`;

@@ -21,12 +21,17 @@ const commandsIn = (code: ErrorCode, host: Host): string[] => {
 
 test("hints: the settings are repeated, quoted for the shell, and without passwords", () => {
   const options = { kek: ["file:/a", "file:/b's"], requirepass: "secret", bind: ["*"] };
-  const redisFlags = [{ name: "user", words: ["app", ">secret"] }];
+  Object.assign(options, { backup: "s3://id:secret@bucket" });
+  const redisFlags = [
+    { name: "save", words: ["60", "1"] },
+    { name: "user", words: ["app", ">secret"] },
+  ];
   const line = recoverCommand(machine({ options, redisFlags }));
   expect(line).toMatch(/^`strongroom cluster recover --lost a:1,b:1 --yes /);
   expect(line).toContain("--kek file:/a --kek 'file:/b'\\''s'");
   expect(line).toContain("--bind '*'");
-  expect(line).toMatch(/--requirepass PASSWORD .*--user VALUE`$/);
+  expect(line).toMatch(/--requirepass "\$\{YOUR_REQUIREPASS:\?\}" /);
+  expect(line).toMatch(/--save 60 1 --user \$\{YOUR_USER:\?\}`$/);
   expect(line).not.toContain("secret");
 });
 

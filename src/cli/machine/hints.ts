@@ -1,43 +1,14 @@
 /**
  * The commands that a machine's errors offer, complete with its addresses and the settings that it
- * was started with. Hazard: they reach the log, so they never contain a password.
+ * was started with.
  * @module
  */
 import { type ErrorCode, isStrongroomError, StrongroomError } from "../../base/errors.ts";
-import { isService } from "../../platform/process/systemd.ts";
+import { commandLine } from "../command-line.ts";
 import { givenFlags } from "../flags.ts";
-import type { Setting } from "../settings/spec.ts";
-import { findSetting } from "../settings/table.ts";
 import type { Host } from "./host.ts";
-import type { MachineRequest } from "./request.ts";
 
 type Machine = Pick<Host, "request" | "file" | "own" | "etcdDir">;
-
-/** The Debian package's `strongroom-task` applies this file, and the service's credentials. */
-const configOfPackage = "/etc/strongroom/strongroom.conf";
-
-const quoted = (word: string): string =>
-  /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
-
-/** @param words - The command and its own flags, which replace the settings of the same name. */
-function commandLine({ options, redisFlags = [], environment }: MachineRequest, words: string[]) {
-  const config = options.config ?? environment.STRONGROOM_CONFIG;
-  const isPackage =
-    config === configOfPackage && (isService(environment) || "INVOCATION_ID" in environment);
-  const line = [...(isPackage ? ["sudo", "strongroom-task"] : ["strongroom"]), ...words];
-  if (config !== undefined && !isPackage) line.push("--config", String(config));
-  for (const [name, values] of Object.entries(givenFlags(options))) {
-    const { secret } = findSetting(name) as Setting;
-    for (const value of words.includes(`--${name}`) ? [] : [values].flat())
-      line.push(`--${name}`, secret ? "PASSWORD" : value);
-  }
-  if (words[0] === "cluster") {
-    if (options.defaultKeyFile === true) line.push("--default-key-file");
-    // The value of a flag such as --user may contain a password.
-    for (const { name } of redisFlags) line.push(`--${name}`, "VALUE");
-  }
-  return `\`${line.map(quoted).join(" ")}\``;
-}
 
 /** The command that continues the cluster on this machine, in backticks. */
 export function recoverCommand({ request, file }: Machine, ...flags: string[]): string {
@@ -76,6 +47,9 @@ function restoreOrDiscard(machine: Machine): string {
 
 const advice: Partial<Record<ErrorCode, (machine: Machine) => string>> = {
   CONFIRMATION_MISSING: (machine) => `if that is acceptable, run ${recoverCommand(machine)}`,
+  DATA_DIR_EMPTIED: (machine) =>
+    "mount the missing volume; if it is lost, get a token with `strongroom cluster token` on " +
+    `another machine, and run ${rejoinCommand(machine)} (see docs/operations/recovery.md)`,
   MACHINE_MEMBER_LOST: (machine) =>
     `get a token with \`strongroom cluster token\` on another machine, and run ` +
     `${rejoinCommand(machine)}; if no majority is left, run ${recoverCommand(machine)}`,

@@ -72,7 +72,9 @@ export class Member {
     const onRetry = (error: Error, { elapsedMs }: { elapsedMs: number }): void => {
       if (elapsedMs < sayAtMs) return;
       sayAtMs = elapsedMs + 5 * quietMs;
-      host.say(`waiting for a majority of ${host.file.voters.join(", ")}: ${error.message}`);
+      const voters = host.file.voters.join(", ");
+      const advice = host.request.command === "serve" ? "; `strongroom status` has advice" : "";
+      host.say(`waiting for a majority of ${voters}: ${error.message}${advice}`);
     };
     return retry(keepAliveTime, { backoff: retryMs, onRetry, signal }, work);
   }

@@ -85,7 +85,8 @@ export function kekWarnings({ keks, keys }: KeyringInfo): string[] {
   const opensAll = working.some(({ id }) => sealing.every(({ kekIds }) => kekIds.includes(id)));
   if (sealing.length > 0 && !opensAll)
     lines.push(
-      "no KEK can open all data after a restart: do not stop the node; run keys rewrap --add",
+      "no KEK can open all data after a restart: do not stop the node; run keys rewrap --add " +
+        "with a new KEK, as in docs/operations/recovery.md",
     );
   return lines;
 }
