@@ -8,6 +8,7 @@
 import { keepMsDefault } from "../backup/write/retention.ts";
 import {
   requireNoTimeline,
+  requireOutsideData,
   requireOwnHead,
   requireRequiredDestination,
 } from "../backup/write/start.ts";
@@ -102,7 +103,11 @@ async function withOpening<T>(
 ): Promise<T> {
   const closers: Close[] = [];
   try {
-    return await keepingAlive(() => work(new Opening(systemOf(options, deps), closers), closers));
+    return await keepingAlive(async () => {
+      const system = systemOf(options, deps);
+      await requireOutsideData(system);
+      return work(new Opening(system, closers), closers);
+    });
   } catch (error) {
     // Report the original failure rather than any cleanup errors.
     await closeAll(closers).catch(() => {});

@@ -102,7 +102,7 @@ export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
     build: deps.build ?? thisBuild,
     version: deps.version ?? "",
     host: deps.host ?? hostname(),
-    destination: openDestination(options, disk, deps.destination),
+    destination: openDestination(options, deps.destination),
     startedMs: clock.monotonicMs(),
     disk,
     clock,

@@ -109,3 +109,26 @@ test("backup: a directory is close behind, and survives faults", () => survives(
 test("backup: a bucket is close behind, and survives faults", { tags: "minio" }, async () =>
   survives(await bucket()),
 );
+
+test("backup: a directory that hangs delays no start, reload or stop for long", {
+  tags: "fuse",
+}, async () => {
+  // Nothing answers the requests of this file system, as if it were a hard NFS mount.
+  const mount = "mount -nic -t fuse -o fd=9,rootmode=40000,user_id=0,group_id=0 none";
+  const volume = temporaryFolder();
+  const script = `exec 9<>/dev/fuse && ${mount} "$0" && exec "$@"`;
+  const prefix = ["unshare", "--mount", "sh", "-c", script, volume];
+  const server = await new Server({ prefix, flags: ["--backup", `${volume}/backup`] }).start();
+  const client = await server.client();
+  server.process?.signal("SIGHUP");
+  await server.untilPrinted("the configuration was reloaded");
+  expect(String(await client.call("SET", "key", "value"))).toBe("OK");
+  expect((await server.stop()).status).toBe(0);
+});
+
+test("backup: a directory inside the data directory is refused, even through a link", async () => {
+  const server = new Server({ dataDir: temporaryFolder() });
+  symlinkSync(server.dataDir, join(server.folder, "link"));
+  server.flags = ["--backup", join(server.folder, "link/backup")];
+  expect((await server.refused()).output).toContain("backup must be outside the data directory");
+});

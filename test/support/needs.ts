@@ -43,6 +43,7 @@ const needs: Readonly<Record<string, Need>> = {
     "test -f examples/node_modules/.installed",
   ],
   etcd: ["etcd (scripts/etcd.sh)", "test -x .etcd/etcd"],
+  fuse: ["the user root, and /dev/fuse", "unshare --mount true && : <>/dev/fuse", never],
   glibc: ["the allocator of glibc", "getconf GNU_LIBC_VERSION", never],
   salvage: ["etcd built with Go (scripts/etcd.sh)", "grep -q 'etcd salvage' .etcd/etcd", hasGo],
   go: ["Go 1.21 or later (scripts/faults.sh --build)", "test -x .faults/faults", hasGo],

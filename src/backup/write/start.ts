@@ -7,6 +7,7 @@
 import { isAbsolute, relative } from "node:path";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Author } from "../../formats/backup/content.ts";
+import { locateDirectory } from "../../platform/objects/directory.ts";
 import {
   appendOnly,
   checkCreateOnce,
@@ -36,27 +37,29 @@ export const groupOf = ({ cluster }: NodeSystem): number => cluster?.root.place.
  * @returns null without `--backup`.
  * @throws CONFIG_INVALID, DESTINATION_INVALID.
  */
-export function openDestination(
-  options: NodeOptions,
-  disk: NodeSystem["disk"],
-  given?: ObjectStore,
-): ObjectStore | null {
-  const objects = given ?? openConfigured(options, disk);
+export function openDestination(options: NodeOptions, given?: ObjectStore): ObjectStore | null {
+  const objects = given ?? openConfigured(options);
   return objects !== null && options.backupAppendOnly === true ? appendOnly(objects) : objects;
 }
 
-function openConfigured(options: NodeOptions, disk: NodeSystem["disk"]): ObjectStore | null {
-  const invalid = (text: string) => new StrongroomError("CONFIG_INVALID", text);
+const invalid = (text: string) => new StrongroomError("CONFIG_INVALID", text);
+
+function openConfigured(options: NodeOptions): ObjectStore | null {
   if (options.backup === undefined) {
     if (options.backupRequired === true) throw invalid("backup-required requires backup to be set");
     return null;
   }
   if (options.encryption !== "on") throw invalid("backup requires encryption to be on");
-  const objects = openObjectStore(options.backup, options);
-  if (!isAbsolute(objects.url)) return objects;
-  const below = relative(disk.realPath(options.dataDir), disk.realPath(objects.url));
+  return openObjectStore(options.backup, options);
+}
+
+/** @throws CONFIG_INVALID if the destination is a directory inside the data directory. */
+export async function requireOutsideData(system: NodeSystem): Promise<void> {
+  const { destination, disk, options } = system;
+  if (destination === null || !isAbsolute(destination.url)) return;
+  const { path } = await locateDirectory(destination.url, answerMsMax);
+  const below = relative(disk.realPath(options.dataDir), path);
   if (below.split("/")[0] !== "..") throw invalid("backup must be outside the data directory");
-  return objects;
 }
 
 /** @throws DESTINATION_*. */

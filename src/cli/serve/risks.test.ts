@@ -92,14 +92,14 @@ test("risks: connections, keys and backups are reported, unless they are accepte
   );
 });
 
-test("risks: a key file next to the data or the backup is found, even through a link", () => {
+test("risks: a key file next to the data or the backup is found, even through a link", async () => {
   const home = mkdtempSync(join(tmpdir(), "strongroom-risks-"));
   onTestFinished(() => rmSync(home, { recursive: true }));
   for (const folder of ["data", "backup"]) mkdirSync(join(home, folder));
   writeFileSync(join(home, "backup/kek"), "");
   symlinkSync(join(home, "backup/kek"), join(home, "link"));
   const environment = { MOUNTED_FILE: join(home, "data/kek") };
-  const found = (kek: string, backup = "s3://bucket", more: Partial<Settings> = {}) => {
+  const found = async (kek: string, backup = "s3://bucket", more: Partial<Settings> = {}) => {
     const settings: Partial<Settings> = {
       "data-dir": join(home, "data"),
       "state-dir": "/dev/state",
@@ -108,23 +108,22 @@ test("risks: a key file next to the data or the backup is found, even through a 
       backup,
       ...more,
     };
-    return brief(placementRisks({ disk: new NodeDisk(), environment }, settings as Settings));
+    return brief(await placementRisks({ disk: new NodeDisk(), environment }, settings as Settings));
   };
-  expect([found("env:KEK"), found("file:/dev/null")]).toEqual(["", ""]);
-  expect(found(`file:${home}/data/..kek`)).toBe("kek-with-data critical");
+  expect([await found("env:KEK"), await found("file:/dev/null")]).toEqual(["", ""]);
+  expect(await found(`file:${home}/data/..kek`)).toBe("kek-with-data critical");
   const withState = (more: object) => found("env:KEK", undefined, { "state-dir": home, ...more });
-  expect([{}, { "backup-required": true }, { etcd: ["url"] }].map(withState)).toEqual([
-    "state-on-data-disk advisory",
-    "",
-    "",
-  ]);
+  const others = [{}, { "backup-required": true }, { etcd: ["url"] }];
+  expect(await Promise.all(others.map(withState))).toEqual(["state-on-data-disk advisory", "", ""]);
   const required = { "state-dir": home, "backup-required": true };
-  expect(found("env:KEK", "/dev/backup", required)).toBe("");
-  expect(found("env:KEK", `${home}/backup`, required)).toMatch(/^state-on-data-disk advisory/);
-  expect(found("env:MOUNTED")).toBe("kek-with-data critical");
-  expect(found(`file:${home}/data-kek`)).toBe("kek-on-same-disk advisory");
-  expect(found("env:KEK", `${home}/not/yet`)).toBe("backup-on-data-disk advisory");
-  expect(found(`file:${home}/link`, `${home}/backup`)).toMatch(/^kek-with-backup critical/);
+  expect(await found("env:KEK", "/dev/backup", required)).toBe("");
+  expect(await found("env:KEK", `${home}/backup`, required)).toMatch(
+    /^state-on-data-disk advisory/,
+  );
+  expect(await found("env:MOUNTED")).toBe("kek-with-data critical");
+  expect(await found(`file:${home}/data-kek`)).toBe("kek-on-same-disk advisory");
+  expect(await found("env:KEK", `${home}/not/yet`)).toBe("backup-on-data-disk advisory");
+  expect(await found(`file:${home}/link`, `${home}/backup`)).toMatch(/^kek-with-backup critical/);
 });
 
 test("risks: a group lists each one once, and one drill is enough for all nodes", () => {

@@ -1,15 +1,18 @@
 /**
- * Finds the risks in a node's setup, each with its remedy. Hazard: a health check must not hang on
- * an unreachable network file system, so paths are examined only at startup and after a reload.
+ * Finds the risks in a node's setup, each with its remedy. Hazard: a network file system may hang.
+ * Paths are therefore examined only at startup and after a reload, and the backup directory, which
+ * the node can do without, is examined with a timeout.
  * @module
  */
 
 import { dirname, resolve } from "node:path";
+import { answerMsMax } from "../../backup/write/start.ts";
 import { isLoopback, parseBind } from "../../base/address.ts";
 import { hasFeature, missingAt } from "../../base/feature-level.ts";
 import type { Disk } from "../../base/ports.ts";
 import { splitSpec } from "../../crypto/kek/spec.ts";
 import type { CertificateExpiry } from "../../platform/net/expiry.ts";
+import { locateDirectory, type Place } from "../../platform/objects/directory.ts";
 import type { ClusterStatus, NearLimit } from "../../replica/api/api.ts";
 import type { BackupStatus } from "../../replica/api/backup-api.ts";
 import type { KeyringInfo } from "../../replica/api/key-api.ts";
@@ -27,13 +30,6 @@ const drillDaysMax = 90;
 const certificateDaysMin = 30;
 
 type Found = readonly (Risk | false)[];
-
-interface Place {
-  /** The path with symbolic links resolved. */
-  readonly path: string;
-  /** Undefined if unknown. */
-  readonly device: number | undefined;
-}
 
 /** A path that does not exist yet is on the file system of its nearest existing ancestor. */
 function placeOf(disk: Disk, given: string): Place {
@@ -78,14 +74,14 @@ function rollbackRisk(
 }
 
 /** The risks that result from where the key files, the data and the backup are stored. */
-export function placementRisks(
+export async function placementRisks(
   { disk, environment }: Pick<CliContext, "disk" | "environment">,
   settings: Settings,
-): Risk[] {
+): Promise<Risk[]> {
   const data = placeOf(disk, settings["data-dir"]);
   const { backup: destination = "" } = settings;
   const isDirectory = destination !== "" && !destination.startsWith("s3://");
-  const backup = isDirectory ? placeOf(disk, destination) : null;
+  const backup = isDirectory ? await locateDirectory(destination, answerMsMax) : null;
   const isBackupNear = backup !== null && shareDisk(backup, data);
   const keyFiles = settings.kek
     .flatMap((spec) => keyFileOf(spec, environment) ?? [])

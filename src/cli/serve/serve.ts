@@ -218,7 +218,7 @@ async function start<Node extends ServedNode>(
   const listens = () => listening !== null;
   const queues = () => listening?.queues ?? null;
   const redis = () => listening?.redis ?? null;
-  let placement = placementRisks(context, settings);
+  let placement = await placementRisks(context, settings);
   const risks = () => risksOf(settings, placement, riskFacts(context, node, redis()));
   admin.attach({ backend: node, listens, commands, queues, redis, risks });
   if (status.state === "waiting") {
@@ -242,7 +242,7 @@ async function start<Node extends ServedNode>(
     },
     async ({ kek }) => {
       await node.keys.configureKeks(kek);
-      placement = placementRisks(context, { ...settings, kek });
+      placement = await placementRisks(context, { ...settings, kek });
       return unchanged;
     },
   ]);

@@ -14,7 +14,7 @@
  */
 import type { Dirent } from "node:fs";
 import * as fs from "node:fs/promises";
-import { dirname } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
 import { systemRandom } from "../crypto/random.ts";
 import { Pinned, typeOf } from "../disk/pinned.ts";
@@ -37,8 +37,10 @@ const attemptsMax = 5;
 const depthMax = 16;
 /**
  * The log uses the same four libuv threads, so a hung network file system must not occupy them all.
+ * The threads belong to the process, so the limit covers all of its directories together.
  */
 const callsAtOnceMax = 2;
+const turns = { running: 0, waiting: new Set<() => void>() };
 
 /** The errors of unlink(2) for a missing file and for a directory. */
 const notUnlinkable = ["ENOENT", process.platform === "darwin" ? "EPERM" : "EISDIR"];
@@ -203,8 +205,6 @@ export class DirectoryObjects implements ObjectStore {
   /** The directory to which the path first resolved. Null until the directory exists. */
   #first: { readonly realPath: string; readonly dev: number } | null = null;
   #sweptMs = Number.NEGATIVE_INFINITY;
-  #running = 0;
-  readonly #waiting = new Set<() => void>();
 
   constructor(path: string) {
     this.url = path;
@@ -388,31 +388,60 @@ export class DirectoryObjects implements ObjectStore {
     work: (call: Call) => Promise<T>,
   ): Promise<T> {
     return within({ ...options, url: this.url, ms }, async (signal, progressed) => {
-      await this.#turn(signal);
+      using _turn = await takeTurn(signal);
       try {
         using held = new DisposableStack();
         return await work({ root: held.use(await this.#findRoot()), held, signal, progressed });
       } catch (error) {
         throw failureOf(error, this.url);
-      } finally {
-        const [next] = this.#waiting;
-        if (this.#waiting.delete(next)) next();
-        else this.#running--;
       }
     });
   }
+}
 
-  /** Resolves when the call may run. Never resolves if the caller aborts first. */
-  #turn(signal: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      if (this.#running < callsAtOnceMax) {
-        this.#running++;
-        return resolve();
-      }
-      this.#waiting.add(resolve);
-      signal.addEventListener("abort", () => this.#waiting.delete(resolve));
+/** Resolves when a call may run. Never resolves if the caller aborts first. */
+async function takeTurn(signal: AbortSignal): Promise<Disposable> {
+  const { waiting } = turns;
+  if (turns.running < callsAtOnceMax) turns.running++;
+  else
+    await new Promise<void>((begin) => {
+      waiting.add(begin);
+      signal.addEventListener("abort", () => waiting.delete(begin));
     });
-  }
+  return {
+    [Symbol.dispose]() {
+      const [next] = waiting;
+      if (waiting.delete(next)) next();
+      else turns.running--;
+    },
+  };
+}
+
+export interface Place {
+  /** The path with symbolic links resolved. */
+  readonly path: string;
+  /** Undefined if unknown. */
+  readonly device: number | undefined;
+}
+
+/**
+ * Finds out where a directory is, without blocking the thread. A path that does not exist yet is on
+ * the file system of its nearest existing ancestor.
+ * @returns the path as given if it is unreadable, or does not respond within `ms`. The first call
+ *   to the store reports that problem.
+ */
+export function locateDirectory(given: string, ms: number): Promise<Place> {
+  const locate = async (path: string): Promise<Place> => {
+    const real = await unless(["ENOENT", "ENOTDIR"], fs.realpath(path), null);
+    if (real !== null) return { path: real, device: (await fs.stat(real)).dev };
+    const parent = await locate(dirname(path));
+    return { ...parent, path: join(parent.path, basename(path)) };
+  };
+  const url = resolve(given);
+  return within({ url, ms }, async (signal) => {
+    using _turn = await takeTurn(signal);
+    return await locate(url);
+  }).catch(() => ({ path: url, device: undefined }));
 }
 
 function failureOf(error: unknown, root: string): unknown {

@@ -9,6 +9,7 @@ import { diskError } from "../testing/memory-file.ts";
 import { MemoryObjects } from "../testing/memory-objects.ts";
 import { checkSystemCalls, intercept } from "../testing/system-calls.ts";
 import { pause, until } from "../testing/wait.ts";
+import { locateDirectory } from "./directory.ts";
 import { checkCreateOnce, readOnly, within } from "./objects.ts";
 import { openObjectStore, parseDestination } from "./open.ts";
 import { objectStoreSuite } from "./suite.ts";
@@ -235,6 +236,21 @@ test("directory: an object whose caller has given up does not get its name", asy
   await expect(store.create("a", Buffer.of(1), { signal: stop.signal })).rejects.toThrow();
   await until(() => fs.readdirSync(join(store.url, ".incoming")).length === 0);
   expect(await store.list("")).toEqual([]);
+});
+
+test("directory: all that hang occupy only two of the process's threads", async () => {
+  const answer = Promise.withResolvers<void>();
+  let calls = 0;
+  using _ = intercept(fs.promises, "realpath", (real, args) => {
+    calls++;
+    return answer.promise.then(() => real(...args));
+  });
+  const paths = ["/dev", "/usr", "/etc"];
+  const places = await Promise.all(paths.map((path) => locateDirectory(path, 10)));
+  const listing = directory().list("", { signal: AbortSignal.timeout(50) });
+  await expect(listing.finally(answer.resolve)).rejects.toThrow("DESTINATION_UNREACHABLE");
+  expect([calls, places]).toEqual([2, paths.map((path) => ({ path, device: undefined }))]);
+  expect(await directory().list("")).toEqual([]);
 });
 
 test("objects: a call times out only without progress", { tags: "virtual-time" }, async () => {
