@@ -21,6 +21,8 @@ import {
 export interface Kek {
   /** Stable identity of the key. */
   readonly id: string;
+  /** True if the last call has failed temporarily, so that the next one may take long to fail. */
+  readonly isUnavailable?: boolean;
   wrap(dek: Uint8Array, binding: Uint8Array): Promise<Buffer>;
   /** @throws KEK_WRONG (permanent), KEK_UNAVAILABLE (retryable). */
   unwrap(wrapped: Uint8Array, binding: Uint8Array): Promise<Buffer>;
@@ -86,6 +88,16 @@ export async function newDek(
 }
 
 /**
+ * The order in which to try KEKs if any one of them is enough. Hazard: each call to a service that
+ * hangs takes 15 seconds, which is longer than the timeouts of some callers.
+ * @param slow - KEKs to try last, in addition to the unavailable ones.
+ */
+export function availableFirst(keks: readonly Kek[], slow?: ReadonlySet<Kek>): Kek[] {
+  const rank = (kek: Kek): number => (kek.isUnavailable || slow?.has(kek) ? 1 : 0);
+  return keks.toSorted((one, other) => rank(one) - rank(other));
+}
+
+/**
  * Unwraps a DEK with the first KEK that succeeds. If one KEK fails, temporarily or permanently, the
  * next one is tried.
  * @param slow - KEKs that failed recently, which are tried last. KEKs that fail now are added.
@@ -104,7 +116,7 @@ export async function unwrapDek(
   let later: unknown = null;
   let refused: unknown = null;
   let corrupted: unknown = null;
-  for (const kek of [...keks].sort((one, other) => +slow.has(one) - +slow.has(other))) {
+  for (const kek of availableFirst(keks, slow)) {
     const wrap = key.wrappedKeys.find((one) => one.kekId === kek.id);
     if (wrap === undefined) continue;
     try {

@@ -2,12 +2,14 @@
 // @module-tag virtual-time
 
 import { expect, test } from "vitest";
+import { systemDeps } from "../../crypto/kek/deps.ts";
+import { RemoteKek, type RemoteKms } from "../../crypto/kek/remote.ts";
 import { decodeKeyObject, encodeKeyObject } from "../../formats/backup/key.ts";
 import { fresh, type TestNode } from "../../node/testing/harness.ts";
 import { systemRandom } from "../../platform/crypto/random.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
-import { until } from "../../platform/testing/wait.ts";
+import { pause, until } from "../../platform/testing/wait.ts";
 import {
   backupOf,
   caughtUp,
@@ -105,6 +107,47 @@ test("backup: a wrapped key that its KEK cannot unwrap is never stored", async (
   const place = { database: Buffer.alloc(16), group: 0, timeline: "0".repeat(32), writerEpoch: 1 };
   const wrapping = wrapKey(place, Buffer.alloc(32, 1), kek, systemRandom);
   await expect(wrapping).rejects.toThrow("KEY_WRAP_DAMAGED");
+});
+
+/**
+ * `NodeDeps` with key services, of which `test:a` never answers. The others are so slow that the
+ * pause after a failed call ends during startup, as it does with a large store.
+ */
+function withHangingService() {
+  const openKek = async (spec: string) => {
+    const kek = kekNamed(spec);
+    const answer = () => (spec === "test:a" ? new Promise<void>(() => {}) : pause(600));
+    const kms: RemoteKms = {
+      id: kek.id,
+      provider: "test",
+      wrap: (dek, binding) => answer().then(() => kek.wrap(dek, binding)),
+      unwrap: (wrapped, binding) => answer().then(() => kek.unwrap(wrapped, binding)),
+      examine: answer,
+      judge: () => expect.unreachable(),
+      close: () => {},
+    };
+    return new RemoteKek(kms, systemDeps());
+  };
+  return { openKek };
+}
+
+test("backup: a key service that hangs delays startup once, and prevents no check", async () => {
+  const destination = new MemoryObjects();
+  const disk = new MemoryDisk();
+  const options = { keks: ["test:a", "test:b"], backupIntervalMs: 1000, flushIntervalMs: 1000 };
+  const first = await openWithBackup(disk, destination, options);
+  const outdated = disk.fork({ kind: "kept" });
+  for (const purpose of ["storage", "log"] as const) await first.node.rotate(purpose);
+  await caughtUp(first);
+  await first.node.close();
+  const refused = openWithBackup(outdated, destination, options, withHangingService());
+  await expect(refused).rejects.toThrow("BACKUP_AHEAD");
+  const startMs = Date.now();
+  const required = { ...options, backupRequired: true };
+  const again = await openWithBackup(disk, destination, required, withHangingService());
+  await again.run("SET", "late", "1");
+  await caughtUp(again);
+  expect(Date.now() - startMs).toBeLessThan(30_000);
 });
 
 async function retireFirst({ node }: TestNode, purpose: "storage" | "log"): Promise<number> {

@@ -6,7 +6,7 @@
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
-import type { Kek } from "../../control/deks.ts";
+import { availableFirst, type Kek } from "../../control/deks.ts";
 import { type Author, type Content, zeroDataKeys } from "../../formats/backup/content.ts";
 import { backupKeyBinding, decodeKeyObject, type KeyObject } from "../../formats/backup/key.ts";
 import {
@@ -106,7 +106,7 @@ async function withKey<T>(
   use: (content: Content, key: Buffer) => T | Promise<T>,
 ): Promise<T> {
   let failure: unknown = null;
-  for (const kek of keks)
+  for (const kek of availableFirst(keks))
     for (const stored of keys) {
       const key = await unwrapWith(kek, stored).catch((error) => {
         failure = error;

@@ -41,6 +41,7 @@ function forAuthority(kek: Kek, id: Buffer): Kek {
   const binding = new ByteWriter(21).bytes(id).u8(authorityPurposeNumber).u32(1).finish();
   return {
     id: kek.id,
+    isUnavailable: kek.isUnavailable === true,
     wrap: (raw) => kek.wrap(raw, binding),
     unwrap: (bytes) => kek.unwrap(bytes, binding),
   };

@@ -23,6 +23,8 @@ export interface KekProvider {
   readonly id: string;
   /** Scheme of the KEK's name: `file`, `vault`, … */
   readonly provider: string;
+  /** True if the service has not recovered from a temporary failure. Absent for a local KEK. */
+  readonly isUnavailable?: boolean;
   /**
    * @param dek - 32 bytes; the caller must zero its own copy.
    * @throws KEK_UNAVAILABLE, which is retryable. A remote KEK also throws permanent errors:

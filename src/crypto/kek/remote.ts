@@ -68,6 +68,10 @@ export class RemoteKek implements KekProvider {
     };
   }
 
+  get isUnavailable(): boolean {
+    return this.#caller.isUnavailable;
+  }
+
   async wrap(dek: Uint8Array, binding: Uint8Array): Promise<Buffer> {
     assert(this.#open, "use of a closed KEK");
     assert(dek.length === dekBytes, "a DEK has 32 bytes");

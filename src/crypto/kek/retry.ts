@@ -66,11 +66,17 @@ export class Caller {
   readonly #deps: RetryDeps;
   #restUntilMs = Number.NEGATIVE_INFINITY;
   #lastReason = "";
+  #isUnavailable = false;
 
   /** @param name - Name of the KEK, for error messages. */
   constructor(name: string, deps: RetryDeps) {
     this.#name = name;
     this.#deps = deps;
+  }
+
+  /** True from a call that has run out of attempts or time, until a call succeeds. */
+  get isUnavailable(): boolean {
+    return this.#isUnavailable;
   }
 
   /**
@@ -94,7 +100,7 @@ export class Caller {
       return elapsedMs + delayMs < limits.callMsMax;
     };
     const policy = { backoff: () => delayMs, retryIf, attemptsMax: limits.attemptsMax };
-    return retry({ clock, scheduler: retryScheduler }, policy, () => {
+    const result = await retry({ clock, scheduler: retryScheduler }, policy, () => {
       tries++;
       const leftMs = Math.max(start + limits.callMsMax - clock.monotonicMs(), 1);
       return this.#attempt(work, Math.min(limits.attemptMsMax, leftMs)).catch((error) => {
@@ -105,6 +111,8 @@ export class Caller {
     }).catch((error) => {
       throw isRetryable(error) ? this.#exhausted(error, tries) : error;
     });
+    this.#isUnavailable = false;
+    return result;
   }
 
   #attempt<T>(work: (attempt: Attempt) => Promise<T>, msMax: number): Promise<T> {
@@ -128,6 +136,7 @@ export class Caller {
   #exhausted(error: StrongroomError, tries: number): StrongroomError {
     const { clock, limits } = this.#deps;
     this.#restUntilMs = clock.monotonicMs() + limits.restMs;
+    this.#isUnavailable = true;
     this.#lastReason = `${this.#name}: ${error.detail}`;
     const detail = `${this.#lastReason}, after ${tries} attempts`;
     return new StrongroomError(error.code, detail, { cause: error });
