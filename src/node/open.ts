@@ -103,11 +103,7 @@ async function withOpening<T>(
 ): Promise<T> {
   const closers: Close[] = [];
   try {
-    return await keepingAlive(async () => {
-      const system = systemOf(options, deps);
-      await requireOutsideData(system);
-      return work(new Opening(system, closers), closers);
-    });
+    return await keepingAlive(() => work(new Opening(systemOf(options, deps), closers), closers));
   } catch (error) {
     // Report the original failure rather than any cleanup errors.
     await closeAll(closers).catch(() => {});
@@ -161,6 +157,7 @@ class Opening {
     const opening = () => openKeks(options.keks, openKek);
     const kekSet = await (awaitsRevoked ? waitForKek(opening, waiting) : opening());
     closers.push(() => kekSet.close());
+    await requireOutsideData(system);
     const known = claimKnown(disk, options, alarm);
     this.known = known;
     closers.push(() => known.close());

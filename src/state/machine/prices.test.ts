@@ -97,6 +97,7 @@ const pinned = {
     renewal: 1000000,
     bytesPerUnit: 64,
     longJump: 800,
+    jsonByte: 2,
     jsonEscape: 10,
     structItem: 10,
     codedValue: 20,

@@ -44,7 +44,7 @@ test.each<[string, Situation, boolean, RegExp]>([
   ["a member is cut off", { voting: "ab" }, false, /c:6382 is running, but does not vote/],
   ["one node is down", { nodes: "ab" }, true, /^machine c:6382 votes, but/],
   ["one node is down and one halted", { nodes: "ab", unready: "b" }, false, /fewer than two/],
-  ["two are dead", { voting: "", nodes: "a" }, false, /recover --lost b:6382,c:6382`$/],
+  ["two are dead", { voting: "", nodes: "a" }, false, /recover --lost b:6382,c:6382 --yes` /],
   ["two respond without a majority", { voting: "", nodes: "ab" }, false, /ports between them$/],
   ["the log is growing", { usedBytes: 45 }, true, /size at which writes stop/],
   ["the log is full", { alarms: [{ member: "a-6382", kind: "NOSPACE" }] }, false, /is full/],
