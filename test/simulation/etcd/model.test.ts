@@ -28,10 +28,13 @@ import { EtcdCluster } from "../../support/etcd.ts";
 import { answer, watch } from "./api.ts";
 import { EtcdStore } from "./store.ts";
 
+/** A real etcd begins at revision 1. */
+const newStore = (): EtcdStore => Object.assign(new EtcdStore(), { revision: 1 });
+
 const quotaBytes = 4 << 20;
 let etcd: EtcdCluster;
 let connection: GrpcConnection;
-let store = new EtcdStore();
+let store = newStore();
 
 beforeAll(async () => {
   const flags = ["--heartbeat-interval=20", "--election-timeout=200", "--unsafe-no-fsync"];
@@ -137,7 +140,7 @@ test("model of etcd: a restore brings back old keys and old revisions", async ()
   for (const how of ["restore", "lose"] as const) {
     await transactRandomly(30);
     await interrupt(how);
-    store = how === "restore" ? backup : new EtcdStore();
+    store = how === "restore" ? backup : newStore();
   }
   await transactRandomly(30);
 });
