@@ -301,7 +301,11 @@ export class OracleKeyspace implements Keyspace {
   database(number: number): OracleDatabase {
     return this.databases[number];
   }
-  flush(database: number): void {
+  flush(first: number, count = 1): void {
+    for (let database = first; database < first + count; database++) this.empty(database);
+  }
+
+  private empty(database: number): void {
     this.contents[database] = new Map();
   }
   swap(one: number, other: number): void {
