@@ -1,7 +1,7 @@
 /**
  * Writes a command for the operator to paste, with the settings of the command that offers it.
- * Hazard: the text may reach a log, so it contains no secret. In its place stands a shell variable
- * that must be set, because a mere placeholder would become the password.
+ * Hazard: the text may reach a log, so it contains no secret. Each secret is replaced with a
+ * shell variable that must be set, because a placeholder would be accepted as the password.
  * @module
  */
 import { isService } from "../platform/process/systemd.ts";
@@ -22,7 +22,7 @@ interface Origin {
 const configOfPackage = "/etc/strongroom/strongroom.conf";
 /** The flags of `redis-server` whose values may be secret. */
 const secretRedisFlag = /user|auth|pass|rename|sentinel/;
-/** Such URLs are refused, but perhaps only later. */
+/** URLs with credentials are invalid, but may not have been rejected yet. */
 const secretValue = /\/\/.*@|pin-value|(token|secret|password)=/i;
 
 const quoted = (word: string): string =>

@@ -14,7 +14,8 @@ import { type NodeDeps, withStoppedNode } from "./open.ts";
  * @throws any startup error.
  */
 export function inspectStore(options: NodeOptions, environment: NodeJS.ProcessEnv) {
-  const deps: NodeDeps = { openKek: (spec) => openKek(spec, { ...systemDeps(), environment }) };
+  const kekDeps = { ...systemDeps(), environment };
+  const deps: NodeDeps = { openKek: (spec) => openKek(spec, kekDeps) };
   return withStoppedNode({ ...options, backup: undefined }, deps, async (stopped) => {
     const replica = await stopped.withStore();
     const row = readTimelineRow(replica);

@@ -110,8 +110,8 @@ async function nodeDataOf(host: Host, parts: BackupCheckParts) {
 }
 
 /**
- * A member writes an entry to its write-ahead log before it learns that the entry is committed. It
- * shows such an entry to no client without a majority, so this searches its files for the key.
+ * A member writes an entry to its write-ahead log before it learns that the entry is committed.
+ * Clients cannot read uncommitted entries, so this searches the member's files for the key.
  */
 function mayBeInEtcd({ context: { disk }, settings, etcdDir, file }: Host, index: number): boolean {
   const folder = `${etcdDir}/${file.folder}/member`;

@@ -20,8 +20,12 @@ const commandsIn = (code: ErrorCode, host: Host): string[] => {
 };
 
 test("hints: the settings are repeated, quoted for the shell, and without passwords", () => {
-  const options = { kek: ["file:/a", "file:/b's"], requirepass: "secret", bind: ["*"] };
-  Object.assign(options, { backup: "s3://id:secret@bucket" });
+  const options = {
+    kek: ["file:/a", "file:/b's"],
+    requirepass: "secret",
+    bind: ["*"],
+    backup: "s3://id:secret@bucket",
+  };
   const redisFlags = [
     { name: "save", words: ["60", "1"] },
     { name: "user", words: ["app", ">secret"] },

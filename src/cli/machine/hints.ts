@@ -15,11 +15,10 @@ export function recoverCommand({ request, file }: Machine, ...flags: string[]): 
   const others = [...file.voters, ...file.learners].filter((one) => one !== file.address);
   const lost = (file.state === "renew" ? file.lost : others.join(",")) || "none";
   const { ignoreBackup, from } = request.options;
-  const kept = [
-    ...(ignoreBackup === true && !flags.includes("--ignore-backup") ? ["--ignore-backup"] : []),
-    ...(from !== undefined && !flags.includes("--from") ? ["--from", String(from)] : []),
-  ];
-  return commandLine(request, ["cluster", "recover", "--lost", lost, "--yes", ...kept, ...flags]);
+  const words = ["cluster", "recover", "--lost", lost, "--yes"];
+  if (ignoreBackup === true && !flags.includes("--ignore-backup")) words.push("--ignore-backup");
+  if (from !== undefined && !flags.includes("--from")) words.push("--from", String(from));
+  return commandLine(request, [...words, ...flags]);
 }
 
 function setupCommand({ request, own }: Machine, ...words: string[]): string {
@@ -65,7 +64,7 @@ const advice: Partial<Record<ErrorCode, (machine: Machine) => string>> = {
   RECOVERY_FORK: discardEntries,
   RECOVERY_LATER_ENTRIES: discardEntries,
   RECOVERY_NOT_LOST: (machine) =>
-    "if two machines work, no recovery is needed, and `strongroom cluster doctor` says what is; " +
+    "if two machines work, no recovery is needed, so follow `strongroom cluster doctor`; " +
     `otherwise, stop all other machines, and run ${recoverCommand(machine)}`,
   RECOVERY_UNFINISHED: (machine) =>
     `run ${recoverCommand(machine)}; if the other machines have returned instead, run ` +

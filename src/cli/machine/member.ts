@@ -73,7 +73,7 @@ export class Member {
       if (elapsedMs < sayAtMs) return;
       sayAtMs = elapsedMs + 5 * quietMs;
       const voters = host.file.voters.join(", ");
-      const advice = host.request.command === "serve" ? "; `strongroom status` has advice" : "";
+      const advice = host.request.command === "serve" ? "; see `strongroom status`" : "";
       host.say(`waiting for a majority of ${voters}: ${error.message}${advice}`);
     };
     return retry(keepAliveTime, { backoff: retryMs, onRetry, signal }, work);

@@ -1,8 +1,8 @@
 /**
  * Reads a list of options from a table. The list consists of clauses in any order, and a clause is
- * a keyword in any case, followed by its operands. Clients see which of several faults is reported,
- * so the ranking is fixed: the leftmost faulty clause counts, and within it a conflict with an
- * earlier clause comes before an absent operand, which comes before an invalid one.
+ * a keyword in any case, followed by its operands. Clients see which of several errors is reported,
+ * so their precedence is fixed: the leftmost invalid clause wins, and within it a conflict with an
+ * earlier clause comes before a missing operand, which comes before an invalid one.
  * @module
  */
 import { assert } from "../../base/assert.ts";

@@ -1,6 +1,6 @@
 /**
  * The `struct` library: packs values into strings and unpacks them. Each function is one walk over
- * the options of the format in its first argument, so the fault of the leftmost option is reported.
+ * the options of the format in its first argument, so the leftmost error is reported.
  * The calls into Lua consume fuel, so their sequence is part of the price.
  * https://redis.io/docs/latest/develop/programmability/lua-api/#struct-library
  * @module
@@ -70,7 +70,7 @@ function pack(lua: LuaInstance, L: number, out: ByteCollector): number {
 
 /**
  * Removes the last result, and returns it as the length of a `c0`. A negative number or NaN gives a
- * length that no data have.
+ * length that exceeds any input.
  */
 function popLength(lua: LuaInstance, L: number, results: number): number {
   if (results === 0 || lua.api.lua_isnumber(L, -1) === 0)

@@ -15,8 +15,8 @@ const distanceMax = 8192;
 const tailBytes = 2;
 
 /**
- * For each hash of three bytes, the latest position that was entered. Positions count through the
- * inputs of all calls, so that those of earlier calls can be ignored without clearing the table.
+ * Maps the hash of three bytes to their most recent position. Positions keep increasing from call
+ * to call, so that old entries can be ignored without clearing the table.
  */
 const dictionary = new Int32Array(2 ** 16);
 let positionsUsed = 0;
@@ -114,7 +114,7 @@ export function lzfCompress(
     written = putReference(length, at - source, output, written);
     at += length;
     pending = at;
-    // Of the positions within a back-reference, only the last two are entered.
+    // Only the last two positions of a match are added to the dictionary.
     for (let inner = at - 2; inner < at && at < end - tailBytes; inner++)
       dictionary[slotOf(tripleAt(input, inner))] = inner + shift;
   }

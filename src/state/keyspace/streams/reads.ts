@@ -11,7 +11,7 @@
  *
  * XSETID, ENTRIESREAD and RESTORE can make these inputs contradict each other. The results are then
  * meaningless, but a feature level fixes them too, as it does the cases that read `firstId`.
- * The rules for when a number counts as known are those of Redis and Valkey, as replies show.
+ * Clients can see when a number is unknown, so these rules match those of Redis and Valkey.
  * https://redis.io/docs/latest/commands/xinfo-groups/
  * @module
  */
