@@ -23,6 +23,7 @@ import type { EtcdChannel } from "../../src/storage/log/etcd/client/channel.ts";
 import { atMember, statusOf } from "../../src/storage/log/etcd/client/maintenance.ts";
 import { MessageWriter } from "../../src/storage/log/etcd/client/protobuf.ts";
 import { method } from "../../src/storage/log/etcd/client/requests.ts";
+import { childOf } from "../support/children.ts";
 import { Machine } from "../support/machines.ts";
 import { startProgram, untilReady } from "../support/program.ts";
 import { temporaryFolder } from "../support/server.ts";
@@ -233,6 +234,7 @@ test("recover: a newer backup is noticed before anything stops", { timeout }, as
   expect(survivor.file).toEqual(before);
 
   const [restore, init] = [...survivor.process.output.matchAll(/`strongroom (.*?)`/g)];
+  expect(restore[1]).toContain("--timeline");
   for (const folder of [survivor.dataDir, survivor.etcdDir]) renameSync(folder, `${folder}.old`);
   const run = ([, line]: string[]) =>
     startProgram(line.split(" "), { environment: survivor.environment });
@@ -245,6 +247,11 @@ test("recover: a newer backup is noticed before anything stops", { timeout }, as
     survivor.start("cluster", "recover", "--lost", "none", "--yes", `--backup=${wrong}`);
     await survivor.fails("RECOVERY_BACKUP_UNCHECKED");
   }
+  const node = childOf(running.child.pid, "node");
+  process.kill(node, "SIGSTOP");
+  survivor.start("cluster", "recover", "--lost", "none", "--yes", `--backup=${shared.backup}`);
+  await survivor.fails("which is not responding");
+  process.kill(node, "SIGCONT");
   expect(await survivor.call("SET", "still serving", "1")).toBe("OK");
   await running.stop("SIGKILL");
 });

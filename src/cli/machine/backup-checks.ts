@@ -87,6 +87,7 @@ export async function requireSilentBackup(host: Host): Promise<void> {
 /**
  * Asks the running node, or else reads its store.
  * @returns the reason if both fail.
+ * @throws DATA_DIR_IN_USE if a backup is configured, and the node hangs.
  */
 async function nodeDataOf(host: Host, parts: BackupCheckParts) {
   const { context, settings, request } = host;
@@ -105,6 +106,10 @@ async function nodeDataOf(host: Host, parts: BackupCheckParts) {
   host.say(`opening ${settings["data-dir"]}, to compare it with the backup`);
   const withKeks = { ...settings, kek: [...host.kekSpecs] };
   const stored = await parts.inspectStore(withKeks, { ...request.environment }).catch(reason);
+  if (isStrongroomError(stored, "DATA_DIR_IN_USE") && settings.backup !== undefined) {
+    const todo = "stop this machine's node, which is not responding, and repeat the command";
+    throw new StrongroomError(stored.code, stored.detail, { todo });
+  }
   if (isStrongroomError(stored)) host.say(`its data cannot be read yet: ${stored.message}`);
   return stored;
 }
@@ -126,7 +131,7 @@ const unchecked = (why: string) => new StrongroomError("RECOVERY_BACKUP_UNCHECKE
 
 /**
  * Refuses a recovery that the node would certainly refuse later.
- * @throws RECOVERY_BACKUP_AHEAD, RECOVERY_BACKUP_UNCHECKED, KEK_*.
+ * @throws RECOVERY_BACKUP_AHEAD, RECOVERY_BACKUP_UNCHECKED, DATA_DIR_IN_USE, KEK_*.
  */
 export async function requireCurrentData(host: Host, parts: BackupCheckParts): Promise<void> {
   const { backup } = host.settings;
@@ -153,10 +158,6 @@ export async function requireCurrentData(host: Host, parts: BackupCheckParts): P
   const { lastIndex, timeMs } = newest.content;
   if (mayBeInEtcd(host, lastIndex)) return;
   const data = await nodeDataOf(host, parts);
-  if (isStrongroomError(data, "DATA_DIR_IN_USE")) {
-    const why = `its entry ${lastIndex} is not in etcd, and the node does not respond, so stop it`;
-    throw unchecked(why);
-  }
   if (isStrongroomError(data) || data.appliedIndex >= lastIndex) return;
   const detail =
     `timeline ${newest.header.timeline} ends with entry ${lastIndex} at ` +

@@ -34,9 +34,13 @@ const discardEntries = (machine: Machine): string =>
   "to continue with the node's data, and discard the rest, run " +
   recoverCommand(machine, "--from", machine.file.nodes[machine.file.address] ?? "NODE");
 
-function restoreOrDiscard(machine: Machine): string {
+/** @param detail - Begins with the timeline, of which a restored database has several. */
+function restoreOrDiscard(machine: Machine, detail: string): string {
   const dataDir = machine.own.settings["data-dir"];
-  const restore = commandLine(machine.request, ["backup", "restore", "--data-dir", dataDir]);
+  const words = ["backup", "restore", "--data-dir", dataDir];
+  const timeline = /\btimeline ([0-9a-f]{32})\b/.exec(detail)?.[1];
+  if (timeline !== undefined) words.push("--timeline", timeline);
+  const restore = commandLine(machine.request, words);
   return (
     `to keep those writes, stop this machine, move ${dataDir} and ${machine.etcdDir} aside, and ` +
     `run ${restore} and then ${setupCommand(machine, "init")}; to discard them, run ` +
@@ -44,7 +48,7 @@ function restoreOrDiscard(machine: Machine): string {
   );
 }
 
-const advice: Partial<Record<ErrorCode, (machine: Machine) => string>> = {
+const advice: Partial<Record<ErrorCode, (machine: Machine, detail: string) => string>> = {
   CONFIRMATION_MISSING: (machine) => `if that is acceptable, run ${recoverCommand(machine)}`,
   DATA_DIR_EMPTIED: (machine) =>
     "mount the missing volume; if it is lost, get a token with `strongroom cluster token` on " +
@@ -74,6 +78,6 @@ const advice: Partial<Record<ErrorCode, (machine: Machine) => string>> = {
 /** Replaces the general advice of an error with the commands for this machine. */
 export function withCommands(machine: Machine, error: unknown): unknown {
   if (!isStrongroomError(error)) return error;
-  const todo = advice[error.code]?.(machine);
+  const todo = advice[error.code]?.(machine, error.detail);
   return todo ? new StrongroomError(error.code, error.detail, { cause: error, todo }) : error;
 }
