@@ -67,7 +67,9 @@ test("places: a start that waits for disk space stops on SIGTERM and SIGINT", {
 }, async () => {
   const kek = join(folder, "kek");
   writeKek(kek);
-  const script = `mount -t tmpfs -o size=64k tmpfs ${place} && exec "$@"`;
+  // The first log entry takes the last page. With more room, the start would wait only if the log's
+  // preallocation came before the write of keys.json.
+  const script = `mount -t tmpfs -o size=20k tmpfs ${place} && exec "$@"`;
   const serve = ["serve", "--kek", `file:${kek}`, "--admin-port", "0", "--data-dir", place];
   for (const signal of ["SIGTERM", "SIGINT"] as const) {
     // Each start finds an empty disk. The state directory of the previous one would report lost
