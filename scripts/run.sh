@@ -23,11 +23,10 @@ export GLIBC_TUNABLES
 # The cache contains only code; if it cannot be written, Node runs without it.
 NODE_COMPILE_CACHE="${NODE_COMPILE_CACHE:-$root/node_modules/.cache/node}"
 export NODE_COMPILE_CACHE
-# Limits of V8's heap: a young generation of 2 * 4 MiB, and a collection of old objects when the
-# heap has grown 2.5 times. V8's defaults use more memory under load and collect everything twice a
-# second (docs/decisions/performance.md).
+# A young generation of 2 * 4 MiB, because V8's default uses more memory under load
+# (docs/decisions/performance.md). Most other V8 flags would invalidate Node's built-in code cache.
 #
 # Without --disable-sigusr1, that signal would open Node's debugger, which has no password, to every
 # user of the machine.
-exec "$node_bin" --disable-sigusr1 --max-semi-space-size=4 --heap-growing-percent=150 \
-  --no-parallel-scavenge --require "$root/scripts/hangup.cjs" "$@"
+exec "$node_bin" --disable-sigusr1 --max-semi-space-size=4 --no-parallel-scavenge \
+  --require "$root/scripts/hangup.cjs" "$@"

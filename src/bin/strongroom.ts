@@ -52,6 +52,13 @@ Buffer.poolSize = 8192;
 // already sized the main thread's heap, with a flag that would otherwise apply to workers too.
 setFlagsFromString("--max-semi-space-size=1");
 
+/**
+ * Lets the heap grow 2.5 times between full collections, which otherwise run twice a second under
+ * load. The flag invalidates all cached code, so it is set only after the start.
+ */
+const collectLessOften = (): void => setFlagsFromString("--heap-growing-percent=150");
+setTimeout(collectLessOften, 10_000).unref();
+
 // Commands such as `verify` hold keys, too.
 const dumpsCore = !forbidCoreDumps();
 
@@ -243,6 +250,7 @@ const parts: Parts<StrongroomNode & ServedNode> = {
     keepHeapTrim();
     // Save the compiled code for the next start now, because this process may be killed later.
     flushCompileCache();
+    collectLessOften();
     await supervised?.ready();
     return listening;
   },
