@@ -11,6 +11,7 @@ import { afterAll, expect } from "vitest";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
 import { sized } from "../../src/platform/testing/sized.ts";
 import { createLoginToken, findNode } from "../../src/servers/admin/client.ts";
+import { findChromium } from "./needs.ts";
 import { stateDir } from "./server.ts";
 
 const wide = { width: 1360, height: 900 };
@@ -46,7 +47,7 @@ export class Visitor {
   /** A browser without cookies, at this address. */
   static async at(url: string): Promise<Visitor> {
     browser ??= chromium.launch({
-      executablePath: execSync("command -v chromium", { encoding: "utf8" }).trim(),
+      executablePath: execSync(findChromium, { encoding: "utf8" }).trim(),
       args: ["--disable-gpu", "--no-proxy-server"],
     });
     const options = { viewport: wide, ignoreHTTPSErrors: true, reducedMotion: "reduce" } as const;

@@ -21,12 +21,10 @@ export function tlsFlags({ ca, cert, key }: EtcdTlsFiles): string[] {
 }
 
 /**
- * Settings for every etcd that a test starts, whether directly or through `npm run cluster`. All
- * but the last one only save CPU time.
+ * Settings for every etcd that a test starts, whether directly or through `npm run cluster`. The
+ * first one only saves CPU time.
  */
 export const etcdEnvironment = {
-  GOMAXPROCS: "1",
-  GOGC: "400",
   ETCD_BCRYPT_COST: "4",
   // etcd 3.6 can panic if an election starts while it replays more than 100 entries without a
   // snapshot ("error scanning unapplied entries"), which happens on a busy machine.

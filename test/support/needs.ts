@@ -22,6 +22,8 @@ const unshare = process.getuid?.() === 0 ? "unshare" : "unshare --map-root-user"
 const hasConda = "command -v micromamba";
 const hasGo = "PATH=$PATH:/usr/local/go/bin go env GOVERSION | grep -E '^go1.(2[1-9]|[3-9][0-9])'";
 const usesAddon = 'test "$STRONGROOM_NATIVE" != off';
+/** Prints the browser's path. The headless shell needs much less CPU time than the full browser. */
+export const findChromium = "command -v chromium-headless-shell || command -v chromium";
 const never = "false";
 
 /**
@@ -36,7 +38,7 @@ const needs: Readonly<Record<string, Need>> = {
     `${usesAddon} -a -f native/build/strongroom.node`,
     usesAddon,
   ],
-  chromium: ["Chromium", "command -v chromium"],
+  chromium: ["Chromium", findChromium],
   curl: ["curl", "command -v curl"],
   embeddings: [
     "Transformers.js (scripts/embeddings.sh)",

@@ -49,6 +49,9 @@ export class Process {
         VITEST: "",
         // As in scripts/run.sh. Without it, each process compiles all sources again.
         NODE_COMPILE_CACHE: join(import.meta.dirname, "../../node_modules/.cache/node"),
+        // etcd, MinIO, Vault and the compiler are Go programs, which then need less CPU time.
+        GOMAXPROCS: "1",
+        GOGC: "400",
         ...environment,
       },
       cwd: folder,
