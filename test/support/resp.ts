@@ -22,58 +22,71 @@ export type Reply = string | number | null | ServerError | Reply[];
 
 export type Argument = string | number | Buffer;
 
-/** Encodes a command. Text is latin1. */
-function encode(args: readonly Argument[]): Buffer {
-  const parts: Buffer[] = [Buffer.from(`*${args.length}\r\n`)];
-  for (const arg of args) {
-    const bytes = Buffer.isBuffer(arg) ? arg : Buffer.from(String(arg), "latin1");
-    parts.push(Buffer.from(`$${bytes.length}\r\n`), bytes, Buffer.from("\r\n"));
+/** Text is latin1. */
+function encode(commands: readonly (readonly Argument[])[]): Buffer {
+  const parts: Buffer[] = [];
+  let text = "";
+  for (const args of commands) {
+    text += `*${args.length}\r\n`;
+    for (const arg of args)
+      if (Buffer.isBuffer(arg)) {
+        parts.push(Buffer.from(`${text}$${arg.length}\r\n`, "latin1"), arg);
+        text = "\r\n";
+      } else text += `$${String(arg).length}\r\n${arg}\r\n`;
   }
-  return Buffer.concat(parts);
+  return Buffer.concat([...parts, Buffer.from(text, "latin1")]);
 }
 
-interface Parsed {
-  readonly value: Reply;
-  readonly next: number;
-}
+/** Keeps its place between packets, so that a long reply is parsed only once. */
+class ReplyParser {
+  readonly #deliver: (reply: Reply) => void;
+  /** The incomplete arrays, the innermost one last. */
+  readonly #arrays: { readonly items: Reply[]; readonly count: number }[] = [];
+  #text = "";
+  /** The length of the bulk string with which `#text` begins, or -1 if it begins with a line. */
+  #bulkLength = -1;
 
-/** Parses the reply at `at`; null if it is incomplete. */
-function parse(data: Buffer, at: number): Parsed | null {
-  const end = data.indexOf("\r\n", at);
-  if (end < 0) return null;
-  const head = data.toString("latin1", at + 1, end);
-  const next = end + 2;
-  switch (String.fromCharCode(data[at])) {
-    case "+":
-      return { value: head, next };
-    case "-":
-      return { value: new ServerError(head), next };
-    case ":":
-      return { value: Number(head), next };
-    case "$": {
-      const length = Number(head);
-      if (length < 0) return { value: null, next };
-      if (data.length < next + length + 2) return null;
-      return { value: data.toString("latin1", next, next + length), next: next + length + 2 };
+  constructor(deliver: (reply: Reply) => void) {
+    this.#deliver = deliver;
+  }
+
+  /** @throws if the bytes are not RESP2. */
+  receive(part: Buffer): void {
+    const text = this.#text + part.toString("latin1");
+    let at = 0;
+    for (;;) {
+      const isBulk = this.#bulkLength >= 0;
+      const end = isBulk ? at + this.#bulkLength : text.indexOf("\r\n", at);
+      if (end < 0 || end + 2 > text.length) break;
+      this.#bulkLength = -1;
+      if (isBulk) this.#add(text.slice(at, end));
+      else this.#takeLine(text[at], text.slice(at + 1, end));
+      at = end + 2;
     }
-    case "*":
-      return parseArray(data, Number(head), next);
-    default:
-      throw new Error(`not RESP2: ${data.toString("latin1", at, Math.min(at + 40, data.length))}`);
+    this.#text = at === 0 ? text : text.slice(at);
   }
-}
 
-function parseArray(data: Buffer, count: number, from: number): Parsed | null {
-  if (count < 0) return { value: null, next: from };
-  const items: Reply[] = [];
-  let next = from;
-  for (let item = 0; item < count; item++) {
-    const parsed = parse(data, next);
-    if (parsed === null) return null;
-    items.push(parsed.value);
-    next = parsed.next;
+  #takeLine(type: string, line: string): void {
+    const number = Number(line);
+    if (type === "+") this.#add(line);
+    else if (type === "-") this.#add(new ServerError(line));
+    else if (type === ":") this.#add(number);
+    else if (type !== "$" && type !== "*")
+      throw new Error(`not RESP2: ${type}${line.slice(0, 39)}`);
+    else if (number < 0) this.#add(null);
+    else if (type === "$") this.#bulkLength = number;
+    else if (number === 0) this.#add([]);
+    else this.#arrays.push({ items: [], count: number });
   }
-  return { value: items, next };
+
+  #add(value: Reply): void {
+    const array = this.#arrays.at(-1);
+    if (array === undefined) this.#deliver(value);
+    else if (array.items.push(value) === array.count) {
+      this.#arrays.pop();
+      this.#add(array.items);
+    }
+  }
 }
 
 interface Waiting {
@@ -84,7 +97,7 @@ interface Waiting {
 export class Client {
   readonly #socket: Socket;
   readonly #waiting: Waiting[] = [];
-  #parts: Buffer[] = [];
+  readonly #parser = new ReplyParser((reply) => this.#waiting.shift()?.resolve(reply));
   #lost: ConnectionLost | null = null;
 
   private constructor(socket: Socket) {
@@ -109,24 +122,12 @@ export class Client {
 
   #receive(part: Buffer): void {
     try {
-      this.#take(part);
+      this.#parser.receive(part);
     } catch (error) {
       // Another program uses the port: fail the pending commands.
       this.#lost ??= new ConnectionLost((error as Error).message);
       this.#socket.destroy();
     }
-  }
-
-  #take(part: Buffer): void {
-    this.#parts.push(part);
-    let data = this.#parts.length === 1 ? part : Buffer.concat(this.#parts);
-    for (;;) {
-      const parsed = data.length === 0 ? null : parse(data, 0);
-      if (parsed === null) break;
-      this.#waiting.shift()?.resolve(parsed.value);
-      data = data.subarray(parsed.next);
-    }
-    this.#parts = data.length === 0 ? [] : [data];
   }
 
   #end(): void {
@@ -149,7 +150,7 @@ export class Client {
         }),
     );
     for (const reply of replies) reply.catch(() => {});
-    if (this.#lost === null) this.#socket.write(Buffer.concat(commands.map(encode)));
+    if (this.#lost === null) this.#socket.write(encode(commands));
     return replies;
   }
 
