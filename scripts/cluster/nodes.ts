@@ -13,6 +13,9 @@ import type { Ports } from "./ports.ts";
 import type { Service } from "./services.ts";
 
 const root = join(import.meta.dirname, "../..");
+/** Unlike strongroom.sh, this does not check the addon again, which cluster.sh has just built. */
+const launch = 'exec sh "$0/run.sh" "$(sh "$0/program.sh" --build)" "$@"';
+const program = ["sh", "-c", launch, join(root, "scripts")];
 
 type FlagValue = string | number;
 
@@ -75,7 +78,6 @@ export function nodeServices(
       "sqs-port": ports.sqs[at] ?? 0,
       "sentinel-port": ports.sentinel[at] ?? 0,
     };
-    const program = ["sh", join(root, "scripts/strongroom.sh")];
     const words = [...program, "serve", ...flagsOf(flags), ...options.backup];
     const command = async (): Promise<string[]> => words;
     return {
