@@ -8,6 +8,8 @@ import { bySection } from "./settings/sections.ts";
 import { environmentName, type Setting } from "./settings/spec.ts";
 import { settingNames, settingTable } from "./settings/table.ts";
 
+const sections = bySection(settingNames);
+
 function argumentOf(row: Setting): string {
   switch (row.kind) {
     case "size":
@@ -58,7 +60,7 @@ export function addSettingFlags(
 ): void {
   // A short list needs no headings.
   const hasSections = settingNames.every(isShown);
-  for (const [heading, names] of bySection(settingNames))
+  for (const [heading, names] of sections)
     for (const name of names) {
       const row: Setting = settingTable[name];
       const option = new Option(`--${name}${argumentOf(row)}`, describe(row));

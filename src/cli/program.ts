@@ -89,6 +89,7 @@ const commandSections: Readonly<Record<string, readonly string[]>> = {
   "Keys and audit:": ["keys", "rotate-dek", "encryption", "audit"],
   "Clusters and maintenance:": ["cluster", "upgrade", "forget"],
 };
+const commandNames = Object.values(commandSections).flat();
 
 const programExamples = `
 Examples:
@@ -189,8 +190,17 @@ Examples:
   $ strongroom verify --data-dir copy --kek file:$HOME/strongroom.kek
   $ strongroom verify --data-dir rooms --scan alice@example.org "account number"`;
 
-/** All commands with their options and help texts. */
-export function build<Node extends ServedNode>(on: Invocation<Node>, end: Run): Command {
+/**
+ * All commands with their options and help texts.
+ * @param first - The first argument. If it names a command, then the subcommands of others that
+ *   accept every setting are omitted, because their flags take long to define.
+ */
+export function build<Node extends ServedNode>(
+  on: Invocation<Node>,
+  end: Run,
+  first = "",
+): Command {
+  const needs = (name: string): boolean => first === name || !commandNames.includes(first);
   const program = new Command("strongroom")
     .description("A Redis-compatible database that encrypts everything it stores.")
     .version(on.version)
@@ -225,19 +235,21 @@ export function build<Node extends ServedNode>(on: Invocation<Node>, end: Run): 
   addKeys(program, on.context, report);
   addEncryption(program, on.context);
   const backup = program.command("backup").summary("restore, export, check and prune backups");
-  addOfflineCommands(backup, { context: on.context, stop: on.stop, end });
+  if (needs("backup")) addOfflineCommands(backup, { context: on.context, stop: on.stop, end });
   addPastCommands(backup, { context: on.context, stop: on.stop, end });
   addBackupPrune(backup, on.context);
   addErase(program, on.context, on.stop);
   addQueues(program, on.context);
   addAccessKeys(program, on.context);
   const cluster = addCluster(program, on.context, report);
-  addInit(cluster, start);
-  addJoinToken(cluster, on.context);
-  addJoin(cluster, on.context, start);
-  addRemoveGroup(cluster, on.context, on.parts);
-  addRecover(cluster, on, start);
-  addStoppedCommands(cluster, on.context, on.parts);
+  if (needs("cluster")) {
+    addInit(cluster, start);
+    addJoinToken(cluster, on.context);
+    addJoin(cluster, on.context, start);
+    addRemoveGroup(cluster, on.context, on.parts);
+    addRecover(cluster, on, start);
+    addStoppedCommands(cluster, on.context, on.parts);
+  }
   addVersion(program, on.context, on.version);
   arrangeCommands(program);
   return program;
@@ -245,8 +257,9 @@ export function build<Node extends ServedNode>(on: Invocation<Node>, end: Run): 
 
 function arrangeCommands(program: Command): void {
   const commands = program.commands as Command[];
-  const order = Object.values(commandSections).flat();
-  commands.sort((one, other) => order.indexOf(one.name()) - order.indexOf(other.name()));
+  commands.sort(
+    (one, other) => commandNames.indexOf(one.name()) - commandNames.indexOf(other.name()),
+  );
   for (const [heading, names] of Object.entries(commandSections))
     for (const command of commands) if (names.includes(command.name())) command.helpGroup(heading);
   program.commandsGroup("Help:").helpCommand("help [command]", "show the help for a command");
@@ -268,7 +281,7 @@ export async function run<Node extends ServedNode>(
     const end: Run = (ended) => {
       status = ended;
     };
-    const program = build({ ...on, redisFlags: lines }, end);
+    const program = build({ ...on, redisFlags: lines }, end, argv[0]);
     const unknown = unknownCommand(program, argv[argv[0] === "help" ? 1 : 0] ?? "");
     if (unknown !== null) {
       for (const line of unknown) on.context.err(line);

@@ -1,9 +1,11 @@
 // Goal: a node starts from a bundle of the current sources, never from an older one. A new bundle
 // does not disturb a running node, and a crash report shows the source line.
 // Method: change the sources in a copy of the repository.
-import { existsSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+
+import { existsSync, globSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
+import { program } from "../support/program.ts";
 import { Process, Server, temporaryFolder } from "../support/server.ts";
 import { copyTree } from "../support/tree.ts";
 
@@ -19,6 +21,13 @@ async function script(name: string, ...args: string[]): Promise<Process> {
 }
 const programPath = async (...args: string[]) =>
   (await script("program.sh", ...args)).printed.trim();
+
+test("bundle: short commands and the supervisor do not load the server's code", () => {
+  const maps = globSync(join(dirname(program), "node-*.js.map"));
+  const sources = maps.flatMap((map) => JSON.parse(readFileSync(map, "utf8")).sources);
+  for (const path of ["src/state/commands/table.ts", "src/bin/listen.ts", "src/node/open.ts"])
+    expect(sources).toContain(`../../${path}`);
+});
 
 test("bundle: follows the sources, spares a running node, and names source lines", async () => {
   expect(await programPath()).toBe(main);

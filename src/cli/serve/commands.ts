@@ -23,7 +23,7 @@ import { settingsOf } from "../settings/read.ts";
 import type { Settings } from "../settings/resolve.ts";
 import { basicsHeading } from "../settings/sections.ts";
 import { openLogger } from "./logger.ts";
-import { type ServedNode, type ServeParts, serve } from "./serve.ts";
+import type { ServedNode, ServeParts } from "./serve.ts";
 import type { StopRequest } from "./stop.ts";
 
 export interface StartParts<Node extends ServedNode> extends ServeParts<Node>, BackupCheckParts {
@@ -59,7 +59,8 @@ export async function runNode<Node extends ServedNode>(
 ): Promise<number> {
   const { context, parts, stop, version, redisFlags } = on;
   parts.onStart?.();
-  const run = (settings: Settings, reread: () => Settings, { defaultKeyFile }: Options) => {
+  const run = async (settings: Settings, reread: () => Settings, { defaultKeyFile }: Options) => {
+    const { serve } = await import("./serve.ts");
     const request = { settings, reread, useDefaultKeyFile: defaultKeyFile === true, version };
     return serve(context, parts, request, stop, openLogger(settings["log-level"]));
   };

@@ -3,16 +3,13 @@
  * new name disables the command. Errors never repeat a name, because a new name is a secret.
  * @module
  */
-import { findListed } from "../../state/acl/catalog.ts";
-import { queueContainer } from "../../state/acl/queue-actions.ts";
+
 import { type CommandRenames, lowerName, newNameBytesMax } from "../../state/commands/renames.ts";
+import { redisCommandNames } from "./command-names.ts";
 import type { FileEntry } from "./file.ts";
 import { invalid } from "./parse.ts";
 
-/** ACL rules also accept subcommands and SQS actions, which are not commands of their own. */
-function isCommand(name: string): boolean {
-  return name !== queueContainer && !name.includes("|") && findListed(name) !== undefined;
-}
+const isCommand = (name: string): boolean => redisCommandNames.has(name);
 
 /** @returns `renames` with one more line applied. @throws CONFIG_INVALID. */
 export function withRename(renames: CommandRenames, { words, origin }: FileEntry): CommandRenames {

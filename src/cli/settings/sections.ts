@@ -35,7 +35,6 @@ export function bySection<Name extends string>(names: readonly Name[]): Map<stri
   const headingOf = (name: string): string =>
     sections.find(([, pattern]) => pattern.test(name))?.[0] ?? otherHeading;
   const headings = [...sections.map(([heading]) => heading), otherHeading];
-  return new Map(
-    headings.map((heading) => [heading, names.filter((n) => headingOf(n) === heading)]),
-  );
+  const grouped = Map.groupBy(names, headingOf);
+  return new Map(headings.map((heading) => [heading, grouped.get(heading) ?? []]));
 }

@@ -34,11 +34,12 @@ function listed(): ListedCommand[] {
   for (const [action, kind] of Object.entries(queueActions))
     all.set(queueCommandName(action), kind.categories);
   const names = [...all.keys()].sort();
+  const byPrefix = Map.groupBy(names.keys(), (id) => /^.*\|/.exec(names[id])?.[0]);
   return names.map((name, id) => ({
     id,
     name,
     categories: all.get(name) ?? [],
-    subcommands: names.flatMap((other, n) => (other.startsWith(`${name}|`) ? [n] : [])),
+    subcommands: byPrefix.get(`${name}|`) ?? [],
   }));
 }
 
