@@ -110,6 +110,24 @@ test("past: the console puts back a changed key and a deleted one", async () => 
   await data.submit({ Name: "order:copy" }, "Put back");
   await visitor.page.getByRole("heading", { name: "order:copy" }).waitFor();
   expect(await call("JSON.GET order:copy")).toBe('{"state":"paid"}');
+  await visitor.close();
+});
+
+test("past: a late suggestion does not get mixed into the time that the user types", async () => {
+  const visitor = await Visitor.at(adminUrl(server.dataDir));
+  await visitor.logIn("root", "password");
+  await visitor.go("Data");
+  await new DataPage(visitor).open("user:7");
+  await visitor.page.route("**/GetHealth", (route) => pause(1000).then(() => route.continue()));
+  await visitor.press("Past");
+  const field = visitor.dialog.getByLabel("Time in UTC");
+  await until(() => field.isEditable());
+  await field.selectText();
+  await visitor.sees("The backup covers");
+  await visitor.page.keyboard.insertText(moment);
+  expect(await field.inputValue()).toBe(moment);
+  await visitor.page.unrouteAll({ behavior: "wait" });
+  await visitor.close();
 });
 
 test("past: a start deletes the copy that a crash has left behind", async () => {

@@ -3,7 +3,7 @@
  * @module
  */
 import type { ComponentChildren, ComponentType } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { usePoll } from "../../api/poll.ts";
 import { Button, Field } from "../../ui/controls.tsx";
 import { Page } from "../../ui/layout.tsx";
@@ -44,7 +44,8 @@ interface SearchProps {
 /** Searches when Enter is pressed or the field is cleared. */
 export function SearchField({ label, initial = "", onSearch }: SearchProps) {
   const [text, setText] = useState(initial);
-  useEffect(() => setText(initial), [initial]);
+  // A deferred effect could erase what the user has typed in the meantime.
+  useLayoutEffect(() => setText(initial), [initial]);
   const submit = (event: Event) => {
     event.preventDefault();
     onSearch(unescaped(text));

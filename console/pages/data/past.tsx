@@ -5,7 +5,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import * as proto from "../../../src/proto/strongroom/admin/v1/past_pb.ts";
 import { clientOf } from "../../api/client.ts";
-import { useHealth } from "../../api/health.ts";
+import { type Group, useHealth } from "../../api/health.ts";
 import { type Problem, problemOf, sentence } from "../../api/problem.ts";
 import { Button, Field } from "../../ui/controls.tsx";
 import { ChangeDialog, Dialog, type Outcome } from "../../ui/dialog.tsx";
@@ -150,8 +150,7 @@ function PutBack({ redis, name, onRestored, onClose, found }: PastProps & { foun
 }
 
 /** The time span that the backups of all groups cover. `fromMs` is 0 if it is not known. */
-function useCoverage(): { fromMs: number; text: string } {
-  const groups = useHealth(5000).data?.groups ?? [];
+function coverageOf(groups: readonly Group[]): { fromMs: number; text: string } {
   if (groups.some(({ answers, backup }) => answers && backup === undefined))
     return { fromMs: 0, text: "The database has no backup." };
   const oldestMs = groups.map(({ backup }) => backup?.oldestMs ?? 0);
@@ -177,7 +176,10 @@ export function Past(props: PastProps) {
   const [result, setResult] = useState<{ found?: Found; problem?: Problem }>({});
   const [isConfirming, setConfirming] = useState(false);
   const { follow, bar } = useReplay();
-  const coverage = useCoverage();
+  const health = useHealth(5000);
+  const coverage = coverageOf(health.data?.groups ?? []);
+  // The first response can change the suggested time, which would undo the user's selection.
+  const isLoading = health.data === undefined && health.problem === null;
   const text = entered ?? timeText(suggestedMs(openedMs, coverage.fromMs));
   const { found, problem } = result;
   const load = async () => {
@@ -198,7 +200,7 @@ export function Past(props: PastProps) {
     <Dialog title={`The past of ${shortened(name, 80)}`} onClose={onClose}>
       <p class="muted past">{coverage.text} The node replays the backup, which can take a while.</p>
       <form class="form-row" onSubmit={submit}>
-        <Field mono label="Time in UTC" value={text} onValue={setText} />
+        <Field mono label="Time in UTC" value={text} onValue={setText} readOnly={isLoading} />
         <Button submit kind="primary" disabled={bar !== null}>
           Show
         </Button>
