@@ -436,6 +436,17 @@ export class Replica implements ReplicaParts {
     });
   }
 
+  /**
+   * False while the state may be empty or arbitrarily old, because the replica has not applied all
+   * entries that the log had when it began to follow it. A follower can still lag afterwards.
+   */
+  get hasCaughtUp(): boolean {
+    const { cluster, clusterRole, machine, state } = this;
+    if (cluster === null) return true;
+    if (clusterRole === noClusterRole || state.isStarting) return false;
+    return machine.appliedIndex >= clusterRole.joinsAt;
+  }
+
   get isBehindKeyring(): boolean {
     return this.machine.appliedIndex < this.node.keeper.document.appliedIndex;
   }
