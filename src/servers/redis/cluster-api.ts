@@ -32,9 +32,8 @@ export interface ClientOrigin {
 
 /** The state of a client that the leader needs to run its commands. */
 export interface RelayedSession {
-  /** Version 1.0.0-rc.2 sends neither of these two. */
-  readonly origin?: ClientOrigin;
-  readonly noTouch?: boolean;
+  readonly origin: ClientOrigin;
+  readonly noTouch: boolean;
   readonly user: string;
   /** Addresses of the connection between the client and its node. */
   readonly address: string;
@@ -44,8 +43,6 @@ export interface RelayedSession {
   readonly protocol: 2 | 3;
   /** The leader tracks the reads of a client that caches values. */
   readonly tracking: TrackedReads | null;
-  /** True if the client's node understands `RelayEvents.drain`, which 1.0.0-rc.2 does not. */
-  readonly canDrain?: boolean;
 }
 
 /** Receives the events of one relayed client. */
@@ -105,7 +102,7 @@ export interface Relay {
 
 export type MessageKind = "channels" | "shardChannels";
 
-/** The outcomes of a call, by node id. A node that does not serve the call is in neither map. */
+/** The outcomes of a call, by node id. A node that is still starting is in neither map. */
 export interface Answers<Result> {
   readonly results: ReadonlyMap<string, Result>;
   /** The reasons why nodes have no result. The call may still have run there. */

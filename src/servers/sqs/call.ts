@@ -34,7 +34,7 @@ import type { MemoryLimiter } from "./memory-limiter.ts";
 import { nameInUrl } from "./names.ts";
 import { redriveOf } from "./policies.ts";
 import type { Polling } from "./polling.ts";
-import type { Exchange, SqsRequest } from "./protocol/http.ts";
+import type { Exchange, SqsAttempt } from "./protocol/http.ts";
 import type { Result } from "./protocol/protocols.ts";
 import { type Input, type Members, type Shape, structure } from "./protocol/shapes.ts";
 import { parseSettings, type Settings, settingsOf } from "./settings.ts";
@@ -95,7 +95,7 @@ const attemptsMax = 100;
 
 /** The parts of a request that actions need besides their parameters. */
 type Context = Pick<
-  SqsRequest,
+  SqsAttempt,
   "origin" | "region" | "account" | "isSecure" | "headers" | "waitedMs"
 >;
 

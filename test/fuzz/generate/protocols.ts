@@ -25,6 +25,8 @@ import {
 const byte = (value: number): string => String.fromCharCode(value);
 
 const session: RelayedSession = {
+  origin: { nodeId: "n", id: 1 },
+  noTouch: false,
   user: "default",
   address: "127.0.0.1:1",
   localAddress: "127.0.0.1:2",
@@ -114,6 +116,7 @@ export class Protocols {
           account: "000000000000",
           isSecure: false,
           isOpen: true,
+          waitedMs: 0,
           body: bytes,
         },
       ],

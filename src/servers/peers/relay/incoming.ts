@@ -38,7 +38,6 @@ class IncomingRelay implements Transport, StreamEvents {
   readonly unix = false;
   readonly fd = -1;
   isDraining = false;
-  private readonly canDrain: boolean;
   private readonly server: RedisServer;
   private readonly stream: PeerStream;
   private readonly connection: Connection;
@@ -64,7 +63,6 @@ class IncomingRelay implements Transport, StreamEvents {
     this.origin = session.origin;
     this.address = session.address;
     this.localAddress = session.localAddress;
-    this.canDrain = session.canDrain === true;
     this.connection = addRelayed(server, this, session);
     this.acknowledge();
   }
@@ -100,17 +98,13 @@ class IncomingRelay implements Transport, StreamEvents {
     if (this.answered === received || this.unsent.bytes > 0 || !connection.quiet) return;
     this.answered = received;
     this.stream.send(encodeAnswered(received, connection.session.db));
-    if (this.isDraining && !this.canDrain) this.server.host.tick(this.kill);
   }
 
   drain(unfinished: readonly Buffer[] | null): void {
     if (this.isDraining && unfinished === null) return;
     this.isDraining = true;
-    if (this.canDrain) this.stream.send(encodeDrain(unfinished));
-    else if (unfinished !== null || this.connection.quiet) this.connection.closeAfterReplies();
+    this.stream.send(encodeDrain(unfinished));
   }
-
-  private readonly kill = (): void => this.connection.kill();
 
   private report(): void {
     this.stream.consumed(this.owed);

@@ -14,7 +14,7 @@ const tracking = { mode: "optin", prefixes: ["a"], ignoresOwn: false, caching: t
 const session = { user: "u", address: "a", localAddress: "b", name: "", db: 15, protocol: 3 };
 
 test("relay messages: a session is refused if any field is missing or has another type", () => {
-  const whole = { ...session, tracking };
+  const whole = { ...session, tracking, origin: { nodeId: "n", id: 1 }, noTouch: false };
   expect(decodeSession(json(whole))).toEqual(whole);
   const wrong = [undefined, -1, 0.5, 1000, [1], {}].flatMap((value) => [
     ...Object.keys(whole).map((name) => ({ ...whole, [name]: value })),
@@ -24,8 +24,7 @@ test("relay messages: a session is refused if any field is missing or has anothe
     })),
   ]);
   const origins = [null, 1, { nodeId: "n" }, { id: 1 }, { nodeId: "n", id: 2 ** 53 }];
-  const optional = [{ ...whole, noTouch: 1 }, ...origins.map((origin) => ({ ...whole, origin }))];
-  for (const one of [null, ...wrong, ...optional])
+  for (const one of [null, ...wrong, ...origins.map((origin) => ({ ...whole, origin }))])
     expect(() => decodeSession(json(one)), JSON.stringify(one)).toThrow("PEER_REFUSED");
 });
 

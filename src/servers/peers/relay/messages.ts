@@ -7,7 +7,7 @@
 //                    answered  1 | number of `commands` messages u32 | database u16
 //                    part      2 | parts of replies; more follows
 //                    changed   3 | names of changed keys in JSON, one character per byte; null: all
-//                    drain     4 | a command, if any: (length u32 | word)*; needs `canDrain`
+//                    drain     4 | a command, if any: (length u32 | word)*
 //
 // The first message of the leader is `answered` for 0 messages: it accepts the client.
 /**
@@ -62,8 +62,7 @@ function isTracking(tracking: TrackedReads | undefined): boolean {
 /** @throws PEER_REFUSED; SyntaxError if it is not JSON. */
 export function decodeSession(json: Buffer): RelayedSession {
   const session: RelayedSession = JSON.parse(json.toString()) ?? {};
-  const { user, address, localAddress, name, db, protocol, tracking } = session;
-  const { origin = { nodeId: "", id: 0 }, noTouch = false } = session;
+  const { user, address, localAddress, name, db, protocol, tracking, origin, noTouch } = session;
   const isValid =
     typeof origin?.nodeId === "string" &&
     Number.isSafeInteger(origin.id) &&

@@ -135,7 +135,7 @@ export class ClientRelay implements RelayEvents {
 
   private open(): void {
     this.known = this.present;
-    this.relay = this.server.cluster!.relay({ ...this.known, canDrain: true }, this);
+    this.relay = this.server.cluster!.relay(this.known, this);
   }
 
   private get present(): RelayedSession {

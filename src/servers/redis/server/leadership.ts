@@ -94,7 +94,7 @@ export function addRelayed(
 export function applySession(
   { users, tracking: table }: SessionServer,
   connection: Connection,
-  { name, db, protocol, user, tracking, noTouch = false }: RelayedSession,
+  { name, db, protocol, user, tracking, noTouch }: RelayedSession,
 ): void {
   // This node may already know that the user was deleted, in which case nothing is allowed.
   const known = users.get(user) ?? new User(user);

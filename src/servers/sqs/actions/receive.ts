@@ -82,7 +82,7 @@ async function take(call: Call, asked: Asked): Promise<Message[]> {
   const { polling, host, mayWait } = call.parts;
   const { waitedMs } = call.context;
   const { name, countMax, attempt } = asked;
-  const beginMs = host.clock.monotonicMs() - (waitedMs ?? 0);
+  const beginMs = host.clock.monotonicMs() - waitedMs;
   for (let round = 0, extra = 0; extra < extraRoundsMax && !call.exchange.isClosed; round++) {
     const { attributes, available, isRepeated } = await call.read(
       name,
@@ -105,7 +105,7 @@ async function take(call: Call, asked: Asked): Promise<Message[]> {
     else if (leftMs <= 0) break;
     else {
       const end = mayWait() ? await polling.wait(name, countMax, leftMs, call.exchange) : "moved";
-      if (end === "moved" && waitedMs !== undefined) throw new StrongroomError("NODE_NOT_LEADER");
+      if (end === "moved") throw new StrongroomError("NODE_NOT_LEADER");
       if (end !== "turn") break;
     }
     const taken = await takeNow(call, asked, isNow ? attributes : null);

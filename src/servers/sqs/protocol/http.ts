@@ -21,11 +21,12 @@ export interface SqsRequest {
   readonly isSecure: boolean;
   /** True if that node lets this client in without an access key. */
   readonly isOpen: boolean;
-  /**
-   * The time that earlier attempts have taken from a long poll. It is absent if the node that was
-   * called cannot make another attempt, as in 1.0.0-rc.2.
-   */
-  readonly waitedMs?: number;
+}
+
+/** One attempt to have a request answered by the leader. */
+export interface SqsAttempt extends SqsRequest {
+  /** The time that earlier attempts have taken from a long poll. */
+  readonly waitedMs: number;
 }
 
 export interface SqsReply {

@@ -7,7 +7,7 @@ import { isStrongroomError, StrongroomError } from "../../../base/errors.ts";
 import { definePeerCall } from "../../../replica/api/peer-call.ts";
 import type { Peers } from "../../../replica/api/peers.ts";
 import type { QueueOperations } from "../../../replica/api/queue-api.ts";
-import { Exchange, type SqsReply, type SqsRequest } from "../protocol/http.ts";
+import { Exchange, type SqsAttempt, type SqsReply } from "../protocol/http.ts";
 
 /** The group that owns all queues. */
 export const queueGroup = 0;
@@ -15,16 +15,16 @@ export const queueGroup = 0;
 /** The SQS service of the node that runs a call. */
 interface LocalQueues {
   readonly own: QueueOperations;
-  answerHere(request: SqsRequest, exchange: Exchange): Promise<SqsReply | null>;
+  answerHere(request: SqsAttempt, exchange: Exchange): Promise<SqsReply | null>;
   endWaits(): void;
 }
 
-function isWellFormed(request: SqsRequest): boolean {
+function isWellFormed(request: SqsAttempt): boolean {
   const { method, url, headers, origin, region, account, body } = request;
   // Node.js always makes this header an array.
   const { "set-cookie": _, ...others } = headers;
   const strings = [method, url, origin, region, account, ...Object.values(others)];
-  if (!Number.isFinite(request.waitedMs ?? 0)) return false;
+  if (!Number.isFinite(request.waitedMs)) return false;
   return strings.every((value) => typeof value === "string") && Buffer.isBuffer(body);
 }
 
@@ -32,7 +32,7 @@ function isWellFormed(request: SqsRequest): boolean {
 const requestCall = definePeerCall(
   "sqs.request",
   { idempotent: false },
-  async (queues: LocalQueues, request: SqsRequest, signal): Promise<SqsReply | null> => {
+  async (queues: LocalQueues, request: SqsAttempt, signal): Promise<SqsReply | null> => {
     if (!isWellFormed(request)) throw new StrongroomError("PEER_REFUSED", "a malformed request");
     const exchange = new Exchange();
     signal.addEventListener("abort", exchange.close);
@@ -82,7 +82,7 @@ function explainFailure(error: unknown): never {
 }
 
 /** @throws CLUSTER_NO_LEADER, QUEUE_OUTCOME_UNKNOWN. */
-export function forwardRequest(peers: Peers, request: SqsRequest, exchange: Exchange) {
+export function forwardRequest(peers: Peers, request: SqsAttempt, exchange: Exchange) {
   const client = new AbortController();
   exchange.onClose(() => client.abort(outcomeUnknown));
   const options = { signal: client.signal, keepOpen: true };

@@ -41,7 +41,14 @@ const peekedBytesMax = 8 << 20;
 const shownBodyBytes = 64 << 10;
 const shownValueLength = 4096;
 /** The admin port accepts requests without TLS only from this machine. */
-const adminContext = { origin: "", region: "", account: "", isSecure: true, headers: {} };
+const adminContext = {
+  origin: "",
+  region: "",
+  account: "",
+  isSecure: true,
+  headers: {},
+  waitedMs: 0,
+};
 const base32 = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 
 function codedError(error: unknown): unknown {

@@ -20,7 +20,7 @@ import { asSqsError, needsLeader } from "../failures.ts";
 import { Ids, type SqsHost, uuidOf } from "../host.ts";
 import { MemoryLimiter } from "../memory-limiter.ts";
 import { Polling } from "../polling.ts";
-import type { Exchange, SqsReply, SqsRequest } from "../protocol/http.ts";
+import type { Exchange, SqsAttempt, SqsReply, SqsRequest } from "../protocol/http.ts";
 import { type Protocol, protocolOf } from "../protocol/protocols.ts";
 import { claimOf, Signatures } from "../protocol/signature.ts";
 import { authenticate, unauthenticatedError } from "./authenticate.ts";
@@ -146,7 +146,7 @@ export class SqsService {
     return reply ?? this.refuse(request.headers, new StrongroomError("CLUSTER_NO_LEADER"));
   }
 
-  private attempt(request: SqsRequest, exchange: Exchange): Promise<SqsReply | null> {
+  private attempt(request: SqsAttempt, exchange: Exchange): Promise<SqsReply | null> {
     const peers = this.options.cluster?.peers;
     if (peers === undefined || peers.leads(queueGroup)) return this.answerHere(request, exchange);
     return forwardRequest(peers, request, exchange).catch((error) =>
@@ -175,7 +175,7 @@ export class SqsService {
    * Answers a request on the leader. Never throws.
    * @returns null if it has had no effect, and the client's node must make another attempt.
    */
-  async answerHere(request: SqsRequest, exchange: Exchange): Promise<SqsReply | null> {
+  async answerHere(request: SqsAttempt, exchange: Exchange): Promise<SqsReply | null> {
     const { engine, host } = this.options;
     let caller: Caller;
     let user: string;
@@ -197,7 +197,7 @@ export class SqsService {
 
   private async run(
     protocol: Protocol,
-    request: SqsRequest,
+    request: SqsAttempt,
     caller: Caller,
     user: string,
     exchange: Exchange,
@@ -222,7 +222,7 @@ export class SqsService {
       if (isAudited) await note({});
       return protocol.result(name, result, uuidOf(this.parts.ids.next()));
     } catch (cause) {
-      if (request.waitedMs !== undefined && needsLeader(cause)) return null;
+      if (needsLeader(cause)) return null;
       const error = this.sqsError(cause);
       counts.failed++;
       if (isAudited || error.code === "AccessDeniedException")
