@@ -10,6 +10,7 @@ import type { Audit } from "../audit/event.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { retry } from "../base/retry.ts";
 import { withTimeout } from "../base/timeout.ts";
+import { waitUntil } from "../base/wait-until.ts";
 import { type Logger, loggableFields } from "../cli/serve/logger.ts";
 import type { Settings } from "../cli/settings/resolve.ts";
 import type { StrongroomNode } from "../node/open.ts";
@@ -52,11 +53,13 @@ export async function loadUsers(
     );
 }
 
-async function load(node: StrongroomNode, path: string, text: string, { logger, audit }: Logs) {
+async function load(node: StrongroomNode, path: string, text: string, logs: Logs): Promise<void> {
+  const { logger, audit } = logs;
   const { users } = node.engine;
   const found = parseFile(path, text, users.options, users.host.sha256);
   if (found.errors.length > 0)
     throw new StrongroomError("ACL_FILE_UNUSABLE", found.errors.slice(0, 10).join(" "));
+  if (!users.isKnown) return loadWhenKnown(node, () => load(node, path, text, logs), logger);
   const { cluster } = node;
   users.fileOwner = cluster?.self.nodeId ?? null;
   // An operator has created an empty file for ACL SAVE.
@@ -92,4 +95,14 @@ async function load(node: StrongroomNode, path: string, text: string, { logger, 
       "the node cannot store the users from the changed ACL file, and refuses all logins until " +
         "it can",
     );
+}
+
+/** Beside an empty or old store, an unchanged file would look new, and bring back its users. */
+function loadWhenKnown(node: StrongroomNode, loadFile: () => Promise<void>, logger: Logger): void {
+  const { users } = node.engine;
+  users.hasNotedFile = false;
+  logger.warn({}, "the node will check its ACL file for changes once it knows the current users");
+  waitUntil({ scheduler: systemScheduler }, { pollMs: retryMs }, () => users.isKnown)
+    .then(loadFile)
+    .catch((error) => logger.error(loggableFields(error), "the ACL file was not loaded"));
 }

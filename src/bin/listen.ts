@@ -124,6 +124,7 @@ export async function listen(
 ): Promise<Listening> {
   if (node.cluster?.leads !== false) await shareSettings(node, settings, logger);
   const options = redisSettings(settings);
+  if (!node.engine.users.isKnown) await node.engine.userBarrier.pass("brief");
   await beginJoining(node, settings, options);
   await loadUsers(node, settings, options.aclFile, { logger, audit });
   const cluster =

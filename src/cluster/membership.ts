@@ -205,6 +205,7 @@ export class Membership implements ClusterRole {
    */
   async join(): Promise<void> {
     await this.catchUp();
+    this.replica.engine.nodeUsers?.progressed();
     this.contact.reached();
     this.hasJoined = true;
   }

@@ -34,6 +34,7 @@ export class ApplyHooks implements ApplyObserver {
   /** Start a flush first if one is due, because it may relieve the backpressure. */
   applied(): void {
     if (this.listeners.size > 0) for (const listener of this.listeners) listener();
+    this.replica.engine.nodeUsers?.progressed();
     this.replica.maintenance.keepUp();
     this.replica.engine.progressed();
   }

@@ -10,7 +10,7 @@ import { StrongroomError } from "../base/errors.ts";
 import { entryBytesFor } from "../base/memory-budget.ts";
 import { transactionCode } from "../formats/codec/batch.ts";
 import type { Reply } from "../resp/reply.ts";
-import { type Hasher, UserDirectory } from "../state/acl/directory.ts";
+import type { UserDirectory } from "../state/acl/directory.ts";
 import type { Args } from "../state/commands/args.ts";
 import { type CommandSpec, isWrite } from "../state/commands/command.ts";
 import { transactionRefused } from "../state/commands/errors.ts";
@@ -43,6 +43,7 @@ import type {
 } from "./api/engine-api.ts";
 import type { Observers } from "./api/observers.ts";
 import type { RedisReplicas } from "./api/redis-replicas-api.ts";
+import type { UserBarrier } from "./api/user-barrier.ts";
 import type { CommandProbe } from "./counters/latency-probe.ts";
 import type { MemoryLimit } from "./eviction/memory-limit.ts";
 import { FastRequests } from "./fast-requests.ts";
@@ -66,6 +67,7 @@ import { BlockedClients } from "./reply/blocked-clients.ts";
 import { KeyEventQueue } from "./reply/key-events.ts";
 import { GroupIdentity, type IdentityDeps } from "./shared/group-identity.ts";
 import { GroupSlots, type InitialSlots } from "./shared/group-slots.ts";
+import { NodeUsers, type UserReplica } from "./shared/node-users.ts";
 import { ReplicatedUsers } from "./shared/replicated-users.ts";
 import { ReplicatedSettings } from "./shared/shared-settings.ts";
 import { saveStatus } from "./status.ts";
@@ -101,7 +103,7 @@ interface EngineDeps extends AdmissionDeps, ReadRunnerDeps {
   readonly notePosition: () => Promise<void>;
   readonly initialSlots: InitialSlots;
   readonly identity: IdentityDeps;
-  readonly primitives: Hasher;
+  readonly replica: UserReplica;
   readonly status: () => NodeStatus;
   readonly redisReplicas: () => RedisReplicas | null;
   readonly shutdown: () => Promise<void>;
@@ -114,6 +116,9 @@ export class GroupEngine implements Engine {
   readonly sharedSettings: Engine["sharedSettings"];
   /** Set by `serve`. */
   users!: UserDirectory;
+  userBarrier!: UserBarrier;
+  /** Null until `serve`. */
+  nodeUsers: NodeUsers | null = null;
   readonly slots: GroupSlots;
   readonly identity: GroupIdentity;
   readonly probe: CommandProbe;
@@ -185,9 +190,11 @@ export class GroupEngine implements Engine {
    * @param former - The engine that has served them until now.
    */
   serve(former: GroupEngine | undefined): void {
-    const { machine, proposer, observers, primitives } = this.deps;
+    const { machine, proposer, observers, replica } = this.deps;
     const shared = new ReplicatedUsers(machine.databases.users, proposer, this.deps.notePosition);
-    this.users = former?.users ?? new UserDirectory(shared, primitives);
+    this.nodeUsers = former?.nodeUsers ?? new NodeUsers(replica, shared);
+    this.userBarrier = this.nodeUsers;
+    this.users = this.nodeUsers.directory;
     this.users.hasCommand = (name) => this.deps.hasCommand({ name });
     this.users.onChange = (name) => {
       for (const observer of observers.all) observer.userChanged?.(name);
@@ -203,7 +210,7 @@ export class GroupEngine implements Engine {
     if (former === undefined) return;
     this.setAccessPolicy(former.deps.machine.databases.accesses.policy);
     for (const observer of observers.all) observer.replaced?.(this);
-    this.users.use(shared);
+    this.nodeUsers.reopened(replica, shared);
     for (const observer of observers.all) {
       observer.keysChanged?.(null, null);
       // Some clients are still waiting for the previous engine.

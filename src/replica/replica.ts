@@ -393,7 +393,7 @@ export class Replica implements ReplicaParts {
     catalog: NodeKeyCatalog,
     expiry: ExpiryCycle,
   ): GroupEngine {
-    const { settings, scripts, probe, observers, primitives, shutdown } = this.node;
+    const { settings, scripts, probe, observers, shutdown } = this.node;
     return new GroupEngine({
       machine: this.machine,
       proposer: this.proposer,
@@ -429,7 +429,7 @@ export class Replica implements ReplicaParts {
       scripts,
       probe,
       observers,
-      primitives,
+      replica: this,
       status: () => statusOf(this),
       redisReplicas: () => this.redisReplicas,
       shutdown,

@@ -65,6 +65,7 @@ export class Role {
    */
   takeOver(): Promise<void> {
     const { proposer, engine } = this.deps;
+    engine.nodeUsers?.useOwn();
     proposer.hold(true);
     proposer.refuse(null);
     const ended = this.endOldWaits();

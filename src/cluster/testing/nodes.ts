@@ -64,7 +64,11 @@ export class TestCluster {
   }
 
   /** `NodeDeps.cluster` for a node that receives each entry after `index` with a delay. */
-  slowParts(name: string, index: number): NonNullable<NodeDeps["cluster"]> {
+  slowParts(
+    name: string,
+    index: number,
+    delay = () => pause(300),
+  ): NonNullable<NodeDeps["cluster"]> {
     const root = this.connect(name);
     const openLog = root.openLog.bind(root);
     root.openLog = async (...all) => {
@@ -72,7 +76,7 @@ export class TestCluster {
       const follow = log.follow.bind(log);
       log.follow = async function* (from, to) {
         for await (const entry of follow(from, to)) {
-          if (entry.index > index) await pause(300);
+          if (entry.index > index) await delay();
           yield entry;
         }
       };

@@ -30,6 +30,7 @@ import type { Activity, CommandIdentity } from "./activity.ts";
 import type { NodeStatus } from "./api.ts";
 import type { DiskWait } from "./disk-wait.ts";
 import type { RedisReplicas } from "./redis-replicas-api.ts";
+import type { UserBarrier } from "./user-barrier.ts";
 
 /** Maximum number of keys in one call to `Engine.prefetch`. */
 export const pipelinePrefetchMax = cachePrefetchKeysMax;
@@ -574,6 +575,8 @@ export interface CommandEngine {
   readonly databaseCount: number;
   /** All front ends and all engines of a node share this object. */
   readonly users: UserDirectory;
+  /** Pass it before trusting `users` with a login. It is shared in the same way. */
+  readonly userBarrier: UserBarrier;
   readonly slots: SlotOwnership;
   readonly identity: Identity;
 }

@@ -137,6 +137,11 @@ export class Peers {
     return this.topology?.groups?.own ?? 0;
   }
 
+  /** The leader of this node's group, or null if none is known. */
+  get leader(): Member | null {
+    return this.topology?.leader ?? null;
+  }
+
   /** True if this node is the leader of the group and accepts writes. */
   leads(group = this.ownGroup): boolean {
     return group === this.ownGroup && (this.topology?.leads ?? this.network === null);

@@ -30,5 +30,8 @@ export interface AdminBackend {
   metrics(): NodeMetrics;
   /** Null if the node is not a member of a cluster. */
   readonly cluster: ClusterMembership | null;
-  readonly engine: Pick<Engine, "shutdown" | "users" | "attach" | "read" | "databaseCount">;
+  readonly engine: Pick<
+    Engine,
+    "shutdown" | "users" | "userBarrier" | "attach" | "read" | "databaseCount"
+  >;
 }

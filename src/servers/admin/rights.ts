@@ -65,6 +65,10 @@ export type Right = keyof typeof holders;
 
 export const hasRight = (who: Principal, right: Right): boolean => holders[right][0](who);
 
+/** True for the rights that, like INFO, neither reveal data nor change anything. */
+export const allowsProvisionalLogin = (right: Right): boolean =>
+  right === "anyone" || right === "monitor" || right === "status";
+
 /** The reason for rejecting a call, or null if it is permitted. */
 export function refusalOf(who: Principal, right: Right): StrongroomError | null {
   if (hasRight(who, right)) return null;

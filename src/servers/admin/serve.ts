@@ -44,11 +44,14 @@ import {
 import { type Pages, pageOf, sendPage } from "./pages.ts";
 import { isForwarded } from "./public-url.ts";
 import {
+  allowsProvisionalLogin,
   anonymous,
   type Credential,
+  hasRight,
   isOperator,
   type Principal,
   principalKey,
+  type Right,
   refusalOf,
 } from "./rights.ts";
 import { addServices, methodRights } from "./services.ts";
@@ -193,6 +196,7 @@ class AdminRouter {
     this.#routes = routesOf(services, this.#sessions, this.#audit);
     const { engine } = services.backend;
     this.#sessions.users = engine.users;
+    this.#sessions.userBarrier = engine.userBarrier;
     engine.attach({ userChanged: () => this.#sessions.review() });
     this.#pages = services.pages;
     this.#progress = null;
@@ -231,7 +235,7 @@ class AdminRouter {
     const seesPages = who.credential !== null || this.#isLocal(request);
     const file = pageOf(guideAt(visit.path) ?? this.#files, visit.path);
     const page = file ?? pageOf(seesPages ? this.#pages : {}, visit.path);
-    if (page === null) this.#call(request, response, visit, who);
+    if (page === null) this.#call(request, response, visit, who).catch(() => request.destroy());
     else
       page(request.method ?? "").then(
         (answer) => sendPage(response, answer),
@@ -242,10 +246,23 @@ class AdminRouter {
     return isOpen && accessOf(who) === "unauthenticated" ? "anonymous" : accessOf(who);
   };
 
-  #call(request: AdminRequest, response: AdminResponse, visit: Visit, who: Principal): void {
+  /** Checks a right against the current rules of the session's user. Operators need no leader. */
+  async #authorize({ session }: Visit, claimed: Principal, right: Right) {
+    if (session === null || claimed.user === null)
+      return { who: claimed, refusal: refusalOf(claimed, right) };
+    const isHarmless = allowsProvisionalLogin(right);
+    const needsUser = !isHarmless && !hasRight({ ...claimed, user: null }, right);
+    const failure = await this.#sessions.userBarrier.pass(needsUser ? "failover" : "brief");
+    const user = failure === null || isHarmless ? this.#sessions.userOf(session) : null;
+    const who = { ...claimed, user };
+    return { who, refusal: (needsUser ? failure : null) ?? refusalOf(who, right) };
+  }
+
+  async #call(request: AdminRequest, response: AdminResponse, visit: Visit, claimed: Principal) {
     const route = this.#routes.get(visit.path);
-    const caller = callerOf(request, who, this.#publicUrl !== null);
-    const refusal = refusalOf(who, (route && methodRights.get(route.method)) ?? "operator");
+    const caller = callerOf(request, claimed, this.#publicUrl !== null);
+    const right = (route && methodRights.get(route.method)) ?? "operator";
+    const { who, refusal } = await this.#authorize(visit, claimed, right);
     if (refusal !== null) {
       const known = Object.hasOwn(this.#pages, visit.path) ? visit.path : route?.method.name;
       noteRefusal(this.#audit, caller, known ?? null, refusal.code);
@@ -257,7 +274,7 @@ class AdminRouter {
         .set(callerKey, caller)
         .set(principalKey, who)
         .set(visitKey, visit);
-      callRoute(route, request, response, values, this.#bodies).catch(() => request.destroy());
+      await callRoute(route, request, response, values, this.#bodies);
     } else if (accessOf(who) === "unauthenticated") {
       sendError(response, 401, new StrongroomError("ADMIN_UNAUTHENTICATED"));
     } else {

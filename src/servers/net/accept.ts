@@ -16,9 +16,7 @@ import { namesIn } from "../../platform/net/certificate-names.ts";
 import type { TrustCheck } from "../../platform/net/port-certificates.ts";
 import type { NativeSocket, NativeSockets } from "../../platform/net/sockets.ts";
 import { verifiedCertificate } from "../../platform/net/tls-policy.ts";
-import type { Connection } from "../redis/connection/connection.ts";
 import type { Transport } from "../redis/connection-api.ts";
-import { loginWithCertificate } from "../redis/server/certificate-login.ts";
 import type { RedisServer } from "../redis/server/server.ts";
 import { NativeTransport, type Shared } from "./native-socket.ts";
 import { Outbox } from "./outbox.ts";
@@ -132,10 +130,10 @@ export class Acceptor {
     }
   }
 
-  /** Call before the connection's first command. */
-  private identify(connection: Connection, read: () => X509Certificate | null): void {
-    this.certificates.set(connection.transport, read);
-    loginWithCertificate(this.server, connection, () => {
+  /** Like `RedisServer.connect`, for a TLS socket. */
+  private connectSecure(transport: Transport, read: () => X509Certificate | null) {
+    this.certificates.set(transport, read);
+    return this.server.connect(transport, () => {
       const found = read();
       return found && { serialNumber: found.serialNumber, names: (field) => namesIn(found, field) };
     });
@@ -155,14 +153,13 @@ export class Acceptor {
     const shared = this.shared as Shared;
     const transport = new NativeTransport(shared, namesAt(shared.sockets, socket.place, ""), true);
     this.own.add(transport);
-    const connection = this.server.connect(transport);
+    const connection = this.connectSecure(transport, () => socket.certificate());
     if (typeof connection === "string") {
       socket.send(Buffer.from(connection, "latin1"), 0, connection.length);
       socket.close(true);
       return;
     }
     transport.attach(connection, socket);
-    this.identify(connection, () => socket.certificate());
   }
 
   /** Creates a connection for `accepted`, or refuses it. */
@@ -176,13 +173,14 @@ export class Acceptor {
     const socket = rewrapped ?? accepted;
     transport = new SocketTransport(socket, names, server.buffers, server.stats);
     this.own.add(transport);
-    const connection = server.connect(transport);
+    const connection = plain
+      ? server.connect(transport)
+      : this.connectSecure(transport, () => verifiedCertificate(socket));
     if (typeof connection === "string") {
       refuse(socket, connection);
       return;
     }
     prepare(socket, options);
-    if (!plain) this.identify(connection, () => verifiedCertificate(socket));
     transport.attach(connection, plain);
     if (rewrapped !== null) socket.resume();
     else if (plain) socket.on("data", (chunk: Buffer) => read(chunk.length, chunk));

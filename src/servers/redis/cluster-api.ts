@@ -35,6 +35,8 @@ export interface RelayedSession {
   readonly origin: ClientOrigin;
   readonly noTouch: boolean;
   readonly user: string;
+  /** See `UserDirectory.generationOf`. */
+  readonly generation: string;
   /** Addresses of the connection between the client and its node. */
   readonly address: string;
   readonly localAddress: string;

@@ -76,6 +76,8 @@ export type PauseReason =
   | "client-pause"
   /** The cluster's leader is unknown, or is not accepting more commands. */
   | "leader"
+  /** The login is provisional, and the waiting command needs its confirmation. */
+  | "login"
   /** A command is running asynchronously, or the connection has yielded to others. */
   | "promise"
   /** The same for a command like WAIT, which may never complete. */

@@ -6,6 +6,7 @@
 
 import type { AuditDetail, AuditSubject } from "../../audit/event.ts";
 import type { RedisHandshake } from "../../replica/api/redis-replicas-api.ts";
+import type { UserBarrier } from "../../replica/api/user-barrier.ts";
 import type { RespLimits } from "../../resp/limits.ts";
 import type { Reply } from "../../resp/reply.ts";
 import type { ChannelUse, CommandAccess } from "../../state/acl/access.ts";
@@ -62,6 +63,8 @@ export interface Session {
   /** The current user. Until AUTH this is the default user, even if it requires a password. */
   user: User;
   authenticated: boolean;
+  /** Set until the login has been checked against current users. See `connection/login.ts`. */
+  provisional: { isValid(): boolean } | null;
   transaction: Transaction | null;
   watches: WatchToken[];
   /** True if the client was watching keys when the leader changed. Its next EXEC must fail. */
@@ -534,6 +537,7 @@ export interface ServerContext {
   readonly lacksReplicas: boolean;
   readonly tracking: TrackingTable;
   readonly users: UserDirectory;
+  readonly userBarrier: UserBarrier;
   readonly aclLog: AclLog;
   /** The file for ACL SAVE and ACL LOAD, or null if there is none. */
   readonly aclFile: AclFile | null;

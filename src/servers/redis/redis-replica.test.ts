@@ -137,7 +137,7 @@ test("redis replica: a login with a certificate lasts until its user is disabled
   const { ask, socket } = connect(server);
   const client = [...server.clients.values()].at(-1) as ClientConnection;
   using _ = vi.spyOn(server.settings, "get").mockReturnValueOnce("CN");
-  loginWithCertificate(server, client, () => ({ serialNumber: "01", names: () => ["copy"] }));
+  await loginWithCertificate(server, client, () => ({ serialNumber: "01", names: () => ["copy"] }));
   expect(await ask("psync ? -1")).toMatch(/^\+FULLRESYNC/);
   await admin.ask("acl setuser copy off");
   await until(() => socket.isClosed);

@@ -30,6 +30,11 @@ const accessKeyRows = "access key ";
  * this kind conflict on this row, so no key escapes a revocation.
  */
 const accessKeyGuard = "access keys";
+/**
+ * Prefix for a user's name. Such a row contains the value of `accessKeyGuard` when the user was
+ * created, which distinguishes it from a deleted user of the same name.
+ */
+const generationRows = "generation of ";
 /** Prefix for a command's code and a user's name. See `replica/shared/command-blocks.ts`. */
 export const blockRows = "blocked command ";
 export const blockRowName = (user: string, code: number): string => `${blockRows}${code} ${user}`;
@@ -107,6 +112,10 @@ export class UserDirectory {
   private started: string | null = null;
   /** Digest of an ACL file whose rules are not in effect yet, or null if there is none. */
   private awaitedFile: string | null = null;
+  /** The cached value of `digest`. */
+  private rowsDigest: string | null = null;
+  /** False while the rows may be empty or arbitrarily old. Every login then needs a credential. */
+  isKnown = true;
   /** In a cluster: the id of this node, if it has an ACL file. */
   fileOwner: string | null = null;
   /** Set at startup for a node that is new to its group, whose settings must not change users. */
@@ -129,24 +138,56 @@ export class UserDirectory {
   }
 
   private observe(): void {
-    this.shared.onChange = (name) => {
-      // The new rules include the previously valid passwords.
-      if (name === defaultName) this.required = null;
-      this.refresh(name);
-    };
+    this.shared.onChange = (name) => this.rowChanged(name);
   }
 
-  /** Switches to reading all users from `shared`. */
+  private rowChanged(name: string): void {
+    this.rowsDigest = null;
+    const isReplaced = name === replacedRow && this.replaced.includes(this.required ?? "");
+    // The new rules include the previously valid passwords.
+    if (name === defaultName || isReplaced) this.required = null;
+    this.refresh(isReplaced ? defaultName : name);
+  }
+
+  /** Switches to reading all users from `shared`, which may be many changes ahead. */
   use(shared: SharedUsers): void {
     const before = this.shared.all;
-    const names = new Set([defaultName, ...before.keys(), ...shared.all.keys()]);
+    const differs = (name: string): boolean => before.get(name) !== shared.all.get(name);
+    this.shared.onChange = () => {};
     this.shared = shared;
     this.observe();
-    for (const name of names)
-      if (before.get(name) !== shared.all.get(name)) {
-        if (name === defaultName) this.required = null;
-        this.refresh(name);
-      }
+    for (const name of new Set([...before.keys(), ...shared.all.keys()])) {
+      // The connections of a deleted user must not pass to a new one of the same name.
+      const isDeleted = differs(generationRows + name) && this.users.delete(name);
+      if (isDeleted) this.onChange(name);
+      if (isDeleted || differs(name)) this.rowChanged(name);
+    }
+  }
+
+  /** Records that the rows have been current at some time since the node started. */
+  markKnown(): void {
+    if (this.isKnown) return;
+    this.isKnown = true;
+    this.onChange(defaultName);
+  }
+
+  /** All replicated rows, including those that are not users. */
+  get rows(): ReadonlyMap<string, string> {
+    return this.shared.all;
+  }
+
+  /** The SHA-256 of `rows` in hexadecimal, regardless of their order. */
+  get digest(): string {
+    if (this.rowsDigest === null) {
+      const rows = [...this.rows].sort(([one], [other]) => (one < other ? -1 : 1));
+      this.rowsDigest = this.host.sha256(Buffer.from(JSON.stringify(rows))).toString("hex");
+    }
+    return this.rowsDigest;
+  }
+
+  /** Differs between a deleted user and a later one of the same name. */
+  generationOf(name: string): string {
+    return this.rows.get(generationRows + name) ?? "";
   }
 
   private refresh(name: string): void {
@@ -190,7 +231,12 @@ export class UserDirectory {
 
   /** True if new connections do not need a password. */
   get isOpen(): boolean {
-    return this.default.enabled && this.default.nopass && !this.isLocked;
+    return this.enabled(defaultName)?.nopass === true;
+  }
+
+  /** The user of a client without credentials, or null if it needs a password. */
+  get anonymous(): User | null {
+    return this.isOpen ? this.default : null;
   }
 
   get(name: string): User | undefined {
@@ -277,12 +323,17 @@ export class UserDirectory {
   /** The user, if it exists and may log in. */
   enabled(name: string): User | null {
     const user = this.users.get(name);
-    return user?.enabled === true && !this.isLocked ? user : null;
+    if (user?.enabled !== true || this.isLocked) return null;
+    return this.isKnown || !user.nopass ? user : null;
   }
 
   /** Null if the user does not exist or is disabled, or if the password is wrong. */
   login(name: string, password: Uint8Array): User | null {
-    const digest = this.host.sha256(password).toString("hex");
+    return this.loginWithDigest(name, this.host.sha256(password).toString("hex"));
+  }
+
+  /** Like `login`. @param digest - The password's SHA-256 in hexadecimal. */
+  loginWithDigest(name: string, digest: string): User | null {
     const user = this.enabled(name);
     if (user === null) return null;
     let fits = user.nopass;
@@ -514,6 +565,7 @@ export class UserDirectory {
     // A node of an earlier release could not read a user whose rules name a newer command.
     for (const [, command] of rows.flatMap(({ to }) => [...to.matchAll(/ [+-]([^ |)]+)/g)]))
       if (!this.hasCommand(command)) throw levelTooLow(command);
+    rows.push(...this.generationChanges(users));
     const revoked = new Set(reset);
     for (const [name, user] of users) if (user === null) revoked.add(name);
     if (revoked.size > 0) {
@@ -523,6 +575,14 @@ export class UserDirectory {
     // The ACL file loaded at startup does not replace `requirepass`, which is applied after it.
     if (users.has(defaultName) && !this.isLocked) rows.push(...this.endPasswords());
     return rows;
+  }
+
+  private generationChanges(users: ReadonlyMap<string, User | null>): RowChange[] {
+    const generation = this.rows.get(accessKeyGuard) ?? "";
+    return [...users]
+      .filter(([name, user]) => user === null || !this.users.has(name))
+      .map(([name, user]) => this.row(generationRows + name, user === null ? "" : generation))
+      .filter(({ from, to }) => from !== to);
   }
 
   /** Records the current passwords of "default", which other nodes may have in their settings. */

@@ -39,6 +39,8 @@ export class User {
   /** One character per byte. */
   readonly name: string;
   enabled = false;
+  /** See `deleted`. */
+  isDeleted = false;
   /** True if any password is accepted. */
   nopass = false;
   /** SHA-256 of the passwords, as lower-case hexadecimal text. */
@@ -60,6 +62,13 @@ export class User {
     const selector = new Selector();
     selector.allChannels = this.options.openChannels;
     return selector;
+  }
+
+  /** A user without permissions, for the connections of a deleted one until they are closed. */
+  static deleted(name: string): User {
+    const user = new User(name);
+    user.isDeleted = true;
+    return user;
   }
 
   /** Parses rules written by `toString`. */

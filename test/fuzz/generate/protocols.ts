@@ -28,6 +28,7 @@ const session: RelayedSession = {
   origin: { nodeId: "n", id: 1 },
   noTouch: false,
   user: "default",
+  generation: "",
   address: "127.0.0.1:1",
   localAddress: "127.0.0.1:2",
   name: "",

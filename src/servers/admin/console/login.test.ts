@@ -1,7 +1,9 @@
 // Goal: only the console's own page can use a session, and only within the rights of its login.
 // Method: send the requests of a browser, and those of an attacker, to a real port.
+
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { AuditEvent } from "../../../audit/event.ts";
+import { StrongroomError } from "../../../base/errors.ts";
 import { until } from "../../../platform/testing/wait.ts";
 import type { QueueOperations } from "../../../replica/api/queue-api.ts";
 import { createLoginToken } from "../client.ts";
@@ -135,4 +137,22 @@ test("login: a new login ends the browser's previous session", async () => {
   const previous = Object.assign(new Browser(), own);
   expect(await own.call("LogIn", { token: (await createLoginToken(port)).token })).toBe("ok");
   expect(await previous.call("GetStatus")).toBe("ADMIN_UNAUTHENTICATED");
+});
+
+test("login: without a leader, a user sees only the status, and an operator can work", async () => {
+  const { users, userBarrier } = port.node.engine;
+  await users.set("ann", ["on", ">secret", "+@all"]);
+  const noLeader = new StrongroomError("CLUSTER_NO_LEADER");
+  using pass = vi.spyOn(userBarrier, "pass").mockResolvedValue(noLeader);
+  const ann = new Browser();
+  const own = await operator();
+  expect(await ann.call("LogIn", { user: "ann", password: "newer" })).toBe(noLeader.code);
+  for (const browser of [ann, own])
+    expect(await browser.call("LogIn", { user: "ann", password: "secret" })).toBe("ok");
+  expect(await ann.call("GetHealth")).toBe("ok");
+  expect(await ann.call("Checkpoint")).toBe(noLeader.code);
+  expect(await own.call("Checkpoint")).toBe("ok");
+  // The revocation arrives only with the leader's answer.
+  pass.mockImplementation(() => users.set("ann", ["off"]).then(() => null));
+  expect(await ann.call("Checkpoint")).toBe("ADMIN_UNAUTHENTICATED");
 });

@@ -25,7 +25,7 @@ function publicPath({ path }: Session, context: HandlerContext): string {
 }
 
 /** @returns the public path of the session. */
-function logIn(sessions: Sessions, request: LogInRequest, context: HandlerContext): string {
+async function logIn(sessions: Sessions, request: LogInRequest, context: HandlerContext) {
   const { session: present, isTls } = visitIn(context);
   const begin = (...owner: Parameters<Sessions["begin"]>): string => {
     const { session, cookie } = sessions.begin(...owner);
@@ -41,7 +41,7 @@ function logIn(sessions: Sessions, request: LogInRequest, context: HandlerContex
   const { from = "" } = context.values.get(callerKey);
   const source = isOperator(principalOf(context)) ? null : `from ${from}`;
   const password = Buffer.from(request.password);
-  const user = sessions.checkPassword(aclName(request.user), password, source);
+  const user = await sessions.checkPassword(aclName(request.user), password, source);
   if (present?.isOperator !== true) return begin(false, user);
   sessions.setUser(present, user);
   return publicPath(present, context);
@@ -60,14 +60,14 @@ export function loginHandlers(
       const publicUrl = visitIn(context).publicUrl?.href ?? "";
       return { token: sessions.createToken(), validMs: sessionLimits.tokenMsMax, publicUrl };
     },
-    logIn: (request, context) => {
+    logIn: async (request, context) => {
       const { user: _former, ...caller } = context.values.get(callerKey);
       // An unknown name may be a mistyped password.
       const user = sessions.users?.get(aclName(request.user))?.name;
       const who = request.token === "" ? user !== undefined && { user } : { who: "console" };
       const event = { event: "login", what: "console", ...caller, ...who } as const;
       try {
-        const path = logIn(sessions, request, context);
+        const path = await logIn(sessions, request, context);
         audit.note(event);
         return { path };
       } catch (error) {

@@ -19,7 +19,7 @@ beforeEach(async () => {
   await users.set("ann", ["on", ">secret"]);
 });
 
-const check = (password: string, source: string | null) => () =>
+const check = (password: string, source: string | null) =>
   sessions.checkPassword("ann", Buffer.from(password), source);
 
 /** @returns a function that uses the session. */
@@ -67,16 +67,17 @@ test("sessions: many logins of a user end only that user's sessions", () => {
   expect([first(), operator()?.isOperator]).toEqual([null, true]);
 });
 
-test("sessions: guesses are limited for each address and for all, and block no operator", () => {
-  for (let n = 0; n < limits.failuresMax; n++) expect(check("guess", "a")).toThrow(/REFUSED/);
-  expect(check("secret", "a")).toThrow(/CONSOLE_LOGIN_LIMIT/);
-  expect(check("secret", "b")).not.toThrow();
+test("sessions: guesses are limited per address and in total, and block no operator", async () => {
+  for (let n = 0; n < limits.failuresMax; n++)
+    await expect(check("guess", "a")).rejects.toThrow(/REFUSED/);
+  await expect(check("secret", "a")).rejects.toThrow(/CONSOLE_LOGIN_LIMIT/);
+  expect((await check("secret", "b")).name).toBe("ann");
   for (let n = limits.failuresMax; n < limits.allFailuresMax; n++)
-    expect(check("guess", `address ${n}`)).toThrow(/REFUSED/);
-  expect(check("secret", "b")).toThrow(/CONSOLE_LOGIN_LIMIT/);
-  expect(check("secret", null)).not.toThrow();
+    await expect(check("guess", `address ${n}`)).rejects.toThrow(/REFUSED/);
+  await expect(check("secret", "b")).rejects.toThrow(/CONSOLE_LOGIN_LIMIT/);
+  expect((await check("secret", null)).name).toBe("ann");
   nowMs += limits.windowMs;
-  expect(check("secret", "a")).not.toThrow();
+  expect((await check("secret", "a")).name).toBe("ann");
 });
 
 test("sessions: only the newest tokens stay valid", () => {

@@ -4,9 +4,11 @@
  * therefore valid only for one random path, which only the session's own pages know.
  * @module
  */
+
 import { createHash } from "node:crypto";
 import { StrongroomError } from "../../../base/errors.ts";
 import type { Clock, Random } from "../../../base/ports.ts";
+import { noUserBarrier } from "../../../replica/api/user-barrier.ts";
 import type { UserDirectory } from "../../../state/acl/directory.ts";
 import type { User } from "../../../state/acl/user.ts";
 
@@ -53,6 +55,7 @@ export class Sessions {
   #failures: { readonly source: string; readonly atMs: number }[] = [];
   /** Null while the node is starting. */
   users: UserDirectory | null = null;
+  userBarrier = noUserBarrier;
 
   constructor(random: Random, clock: Pick<Clock, "sinceBootMs">) {
     this.#random = random;
@@ -80,9 +83,11 @@ export class Sessions {
    * @param name - One character per byte.
    * @param source - The address of an unauthenticated client, or null for an operator, so that
    *   unauthenticated clients cannot lock operators out.
-   * @throws CONSOLE_LOGIN_REFUSED, CONSOLE_LOGIN_LIMIT.
+   * @throws CONSOLE_LOGIN_REFUSED, CONSOLE_LOGIN_LIMIT; the error of the user barrier if only
+   *   outdated users reject the password.
    */
-  checkPassword(name: string, password: Buffer, source: string | null): User {
+  async checkPassword(name: string, password: Buffer, source: string | null): Promise<User> {
+    const failure = await this.userBarrier.pass("brief");
     const { failuresMax, allFailuresMax, windowMs } = sessionLimits;
     const atMs = this.#clock.sinceBootMs();
     this.#failures = this.#failures.filter((one) => atMs - one.atMs < windowMs);
@@ -92,7 +97,7 @@ export class Sessions {
     const user = this.users?.login(name, password) ?? null;
     if (user !== null && (!user.nopass || source === null)) return user;
     this.#failures.push({ source: source ?? "", atMs });
-    throw new StrongroomError("CONSOLE_LOGIN_REFUSED");
+    throw failure ?? new StrongroomError("CONSOLE_LOGIN_REFUSED");
   }
 
   /** Starts a session. If the owner has too many, it replaces the oldest. */

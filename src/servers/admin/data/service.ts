@@ -122,6 +122,9 @@ class Nodes {
   async answer<N extends Name>(envelope: Envelope<N>, request: Request<N>) {
     const { server } = this;
     const { actor, name } = envelope;
+    // The caller may have logged in on another node, or within this call.
+    const failure = actor.user && (await server.userBarrier.pass("failover"));
+    if (failure !== null) throw failure;
     const own: { [M in Name]: (request: Request<M>) => object } = {
       getDataInfo: () => dataInfo(server, actor),
       runCommands: (asked) => this.batch(envelope, asked),

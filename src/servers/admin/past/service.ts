@@ -47,11 +47,11 @@ function targetOf({ moment }: Request): Target {
 }
 
 /** Makes an operator act as the user of the request's login. @throws CONSOLE_LOGIN_*. */
-function logIn({ sessions }: PastDeps, { login }: Request, context: HandlerContext): void {
+async function logIn({ sessions }: PastDeps, { login }: Request, context: HandlerContext) {
   const who = principalOf(context);
   if (login === undefined || !isOperator(who)) return;
   const name = Buffer.from(login.user).toString("latin1");
-  const user = sessions.checkPassword(name, Buffer.from(login.password), null);
+  const user = await sessions.checkPassword(name, Buffer.from(login.password), null);
   context.values.set(principalKey, { ...who, user });
   context.values.set(callerKey, { ...context.values.get(callerKey), user: user.name });
 }
@@ -134,7 +134,7 @@ class PastCall {
       this.deps.audit.note({ ...event, ...context.values.get(callerKey), detail: all });
     };
     try {
-      logIn(this.deps, request, context);
+      await logIn(this.deps, request, context);
       const result = await work();
       note({});
       return result;

@@ -3,6 +3,7 @@
  * and returns plausible results.
  * @module
  */
+
 import { createHash } from "node:crypto";
 import { StrongroomError } from "../../../base/errors.ts";
 import type { VerifyProgress } from "../../../key-management/verify-node.ts";
@@ -19,6 +20,7 @@ import type {
   RewriteInfo,
 } from "../../../replica/api/key-api.ts";
 import type { ClusterMembership } from "../../../replica/api/peer-api.ts";
+import { noUserBarrier } from "../../../replica/api/user-barrier.ts";
 import { Histogram } from "../../../replica/counters/histogram.ts";
 import type { NodeMetrics } from "../../../replica/metrics.ts";
 import { type SharedUsers, UserDirectory } from "../../../state/acl/directory.ts";
@@ -103,6 +105,7 @@ export class NodeDouble implements AdminBackend, KeyOperations {
   cluster: ClusterMembership | null = null;
   readonly engine = {
     users: usersInMemory(),
+    userBarrier: noUserBarrier,
     attach: () => () => {},
     read: () => {},
     databaseCount: 16,

@@ -14,7 +14,13 @@ const tracking = { mode: "optin", prefixes: ["a"], ignoresOwn: false, caching: t
 const session = { user: "u", address: "a", localAddress: "b", name: "", db: 15, protocol: 3 };
 
 test("relay messages: a session is refused if any field is missing or has another type", () => {
-  const whole = { ...session, tracking, origin: { nodeId: "n", id: 1 }, noTouch: false };
+  const whole = {
+    ...session,
+    tracking,
+    origin: { nodeId: "n", id: 1 },
+    noTouch: false,
+    generation: "",
+  };
   expect(decodeSession(json(whole))).toEqual(whole);
   const wrong = [undefined, -1, 0.5, 1000, [1], {}].flatMap((value) => [
     ...Object.keys(whole).map((name) => ({ ...whole, [name]: value })),

@@ -62,12 +62,13 @@ function isTracking(tracking: TrackedReads | undefined): boolean {
 /** @throws PEER_REFUSED; SyntaxError if it is not JSON. */
 export function decodeSession(json: Buffer): RelayedSession {
   const session: RelayedSession = JSON.parse(json.toString()) ?? {};
-  const { user, address, localAddress, name, db, protocol, tracking, origin, noTouch } = session;
+  const { user, generation, address, localAddress, name, db, protocol, tracking, origin, noTouch } =
+    session;
   const isValid =
     typeof origin?.nodeId === "string" &&
     Number.isSafeInteger(origin.id) &&
     typeof noTouch === "boolean" &&
-    isTexts([user, address, localAddress, name]) &&
+    isTexts([user, generation, address, localAddress, name]) &&
     isDatabase(db) &&
     (protocol === 2 || protocol === 3) &&
     (tracking === null || isTracking(tracking));

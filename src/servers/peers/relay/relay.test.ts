@@ -353,3 +353,19 @@ test("sentinel: a node names the last leader during an election, and later none"
   pair.follower.redis.masterNames.missedMs = pair.follower.redis.nowMs - 10_001;
   expect(ask()).toBe("*-1\r\n");
 });
+
+test("relay: the leader does not take a deleted user for a new one of the same name", async () => {
+  const pair = new RelayPair();
+  const rules = ["on", ">secret", "~*", "+@all"];
+  for (const { redis } of [pair.leader, pair.follower]) await redis.users.set("app", rules);
+  const client = pair.follower.connect();
+  client.call("auth app secret");
+  await pair.leader.redis.users.delete(["app"]);
+  await pair.leader.redis.users.set("app", rules);
+  client.send("get a");
+  await pair.settle();
+  expect(client.transport.sent()).toMatch(/^-NOPERM/);
+  pair.leader.host.advance(1);
+  await pair.settle();
+  expect(client.connection.closed).toBe(true);
+});

@@ -30,7 +30,7 @@ const groupNames = new Set([
   "search-timeout-max",
 ]);
 
-/** A slower follower still applies the change before it runs any later write. */
+/** A follower that is not applying the log fetches the change within this time. */
 const followersMsMax = 1000;
 
 /**

@@ -150,7 +150,8 @@ export class ClientRelay implements RelayEvents {
     };
     const client = { origin: originOf(this.server, this.client), address, localAddress, name };
     const { noTouch } = session;
-    return { ...client, user: user.name, db, protocol, noTouch, tracking: tracked };
+    const generation = this.server.users.generationOf(user.name);
+    return { ...client, user: user.name, generation, db, protocol, noTouch, tracking: tracked };
   }
 
   /** Tells the leader about session changes made by local commands such as SELECT. */

@@ -28,6 +28,7 @@ import { showExec, showWrite } from "../monitor/monitor.ts";
 import { noLeader, type RelayedConnection } from "./client-relay.ts";
 import { mayBlock } from "./command-checks.ts";
 import { Dispatcher } from "./dispatch.ts";
+import { confirmLogin } from "./login.ts";
 import { LookAhead } from "./look-ahead.ts";
 import { ConnectionMemory } from "./memory.ts";
 import { ConnectionOutput } from "./output.ts";
@@ -159,7 +160,8 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
   /** True if a blocking command is held back. It must not run once its client has left. */
   get waitsToBlock(): boolean {
     const { kind, command } = this.wait;
-    const isHeld = kind === "engine-busy" || kind === "client-pause" || kind === "leader";
+    const isHeld =
+      kind === "engine-busy" || kind === "client-pause" || kind === "leader" || kind === "login";
     return isHeld && command !== null && mayBlock(command.entry, command.args);
   }
 
@@ -480,6 +482,13 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
 
   waitWith(reason: PauseReason, entry: TableEntry, args: Args): void {
     if (!this.ending) this.wait.enter(reason, waitingCommand(this.server.table, entry, args));
+  }
+
+  awaitLogin(entry: TableEntry, args: Args): void {
+    this.waitWith("login", entry, args);
+    void confirmLogin(this.server, this).then((refusal) => {
+      if (this.wait.kind === "login") this.endWait(refusal);
+    });
   }
 
   awaitPromise(pending: Promise<void>, mayWaitForever = false): void {

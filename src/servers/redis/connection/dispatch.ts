@@ -39,6 +39,7 @@ import {
 } from "./command-checks.ts";
 import { copyArgs } from "./copy-args.ts";
 import { FastCommands } from "./fast-commands.ts";
+import { needsConfirmation } from "./login.ts";
 import type { LookAhead } from "./look-ahead.ts";
 import { needsLostWatches, watchesLost } from "./lost-watches.ts";
 import type { ConnectionMemory } from "./memory.ts";
@@ -52,6 +53,8 @@ import type { WaitState } from "./wait-state.ts";
 interface Pausing {
   /** Keeps a copy of the command, and passes it to `Dispatcher.resume` when the wait is over. */
   waitWith(reason: PauseReason, entry: TableEntry, args: Args): void;
+  /** Like `waitWith`, until the login is confirmed. */
+  awaitLogin(entry: TableEntry, args: Args): void;
   /** Waits until all earlier commands have been answered. */
   awaitOrder(): void;
   /** Waits for the reply to a blocking command. */
@@ -146,7 +149,7 @@ export class Dispatcher {
     this.admitted = isConfirmed || from === "disk";
     if (isConfirmed) this.confirmed = true;
     if (command !== null && refusal !== null) this.refuse(command.entry, refusal);
-    else if (command !== null) this.guard(command.entry, command.args);
+    else if (command !== null) this.guard(command.entry, command.args, from === "login");
     // A barrier is valid for only one command, because later ones may have arrived after it began.
     if (isConfirmed) this.confirmed = false;
     this.admitted = false;
@@ -204,7 +207,7 @@ export class Dispatcher {
   }
 
   /** Runs a command with all checks. `args` begin after its name. */
-  private guard(entry: TableEntry, args: Args): void {
+  private guard(entry: TableEntry, args: Args, isLoginConfirmed = false): void {
     const { client, server } = this;
     const { session } = client;
     if (this.relay?.isDraining === true) {
@@ -214,6 +217,10 @@ export class Dispatcher {
     const found = subcommandOf(entry, args);
     if ("text" in found) {
       this.refuse(found.entry, found.text);
+      return;
+    }
+    if (!isLoginConfirmed && needsConfirmation(server, session, found)) {
+      client.awaitLogin(found, args);
       return;
     }
     const text = rejectReason(server, client, found, args);

@@ -17,6 +17,7 @@ export function newSession(users: UserDirectory): Session {
     spansSlots: false,
     user: users.default,
     authenticated: users.isOpen,
+    provisional: null,
     passwordDigest: null,
     usesCertificate: false,
     transaction: null,
@@ -51,6 +52,7 @@ export function needsChecks(session: Session): boolean {
   return (
     // CLIENT CACHING is valid for one command.
     (mode !== "all" && mode !== "broadcast") ||
+    session.provisional !== null ||
     session.transaction !== null ||
     session.replies !== "on" ||
     subscriptions(session) > 0

@@ -18,6 +18,7 @@ const predecessors: Record<PauseReason, readonly WaitKind[]> = {
   output: ["running"],
   "client-pause": ["running"],
   leader: ["running"],
+  login: ["running"],
   promise: ["running"],
   "unbounded-promise": ["running"],
   settled: ["promise", "unbounded-promise"],

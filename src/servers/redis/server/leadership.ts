@@ -10,6 +10,7 @@ import type { Connection } from "../connection/connection.ts";
 import { loseWatches } from "../connection/lost-watches.ts";
 import type { Transport } from "../connection-api.ts";
 import type { TrackingTable } from "../context.ts";
+import type { Host } from "../host.ts";
 
 /** The parts of the server that depend on the leader. */
 interface LedServer {
@@ -76,6 +77,7 @@ function closeRelay(client: Connection): void {
 /** The components of the server that hold client state. */
 interface SessionServer {
   readonly users: UserDirectory;
+  readonly host: Host;
   readonly tracking: TrackingTable;
 }
 
@@ -90,14 +92,16 @@ export function addRelayed(
   return connection;
 }
 
-/** Adopts the client's state from the other node, which has already checked its password. */
+/** Adopts the client's state from the other node, which has confirmed its login. */
 export function applySession(
-  { users, tracking: table }: SessionServer,
+  { users, host, tracking: table }: SessionServer,
   connection: Connection,
-  { name, db, protocol, user, tracking, noTouch }: RelayedSession,
+  { name, db, protocol, user, generation, tracking, noTouch }: RelayedSession,
 ): void {
   // This node may already know that the user was deleted, in which case nothing is allowed.
-  const known = users.get(user) ?? new User(user);
+  const found = users.generationOf(user) === generation ? users.get(user) : undefined;
+  if (found === undefined) host.later(0, () => connection.revoke());
+  const known = found ?? User.deleted(user);
   Object.assign(connection.session, { name, db, noTouch, user: known, authenticated: true });
   connection.protocol = protocol;
   // The client's own node redirects the messages.

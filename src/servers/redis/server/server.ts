@@ -11,6 +11,7 @@ import { type Audit, noAudit } from "../../../audit/event.ts";
 import { isLoopbackEndpoint } from "../../../base/address.ts";
 import { isStrongroomError } from "../../../base/errors.ts";
 import { callsPerSample } from "../../../base/sampling.ts";
+import { noUserBarrier, type UserBarrier } from "../../../replica/api/user-barrier.ts";
 import { defaultRespLimits } from "../../../resp/limits.ts";
 import { queryLimitText } from "../../../resp/parser.ts";
 import { BufferPool } from "../../../resp/pool.ts";
@@ -33,6 +34,7 @@ import type { ServerOptions } from "../config/options.ts";
 import { makeSettings } from "../config/settings.ts";
 import { Connection } from "../connection/connection.ts";
 import { copyArgs } from "../connection/copy-args.ts";
+import { keepUsersCurrent } from "../connection/login.ts";
 import { queueCommand } from "../connection/transactions.ts";
 import type { ConnectionServer, ParkedConnection, Transport } from "../connection-api.ts";
 import type {
@@ -56,6 +58,7 @@ import { OutputLimits, TotalOutput } from "../output-limits.ts";
 import { PipelinePrefetch } from "../pipeline-prefetch.ts";
 import { ReadLatency } from "../read-latency.ts";
 import { ClientTracking } from "../tracking.ts";
+import { type ClientCertificate, loginWithCertificate } from "./certificate-login.ts";
 import { ClientPause } from "./client-pause.ts";
 import { makeTable } from "./command-table.ts";
 import { IdleTimeout } from "./idle-timeout.ts";
@@ -134,6 +137,7 @@ export class RedisServer implements ConnectionServer {
   readonly startMs: number;
   nowMs: number;
   readonly users: UserDirectory;
+  readonly userBarrier: UserBarrier;
   readonly tracking: ClientTracking;
   readonly aclLog = new AclLog(entryIds(this));
   readonly aclFile: AclFile | null;
@@ -200,6 +204,7 @@ export class RedisServer implements ConnectionServer {
     this.table = makeTable(options.commands, ownCommands, options.settings.renames);
     this.tracking = new ClientTracking(this);
     this.users = isSentinel ? sentinelUsers(this) : options.engine.users;
+    this.userBarrier = isSentinel ? noUserBarrier : options.engine.userBarrier;
     this.runId = options.host.random.public(20).toString("hex");
     this.startMs = this.nowMs = options.host.clock.nowMs();
     this.settings = makeSettings(this, options.settings);
@@ -230,10 +235,14 @@ export class RedisServer implements ConnectionServer {
       return entry?.spec === spec ? entry : null;
     });
     followLeadership(this);
+    if (this.cluster !== null) this.observers.set("users", keepUsersCurrent(this));
   }
 
-  /** Creates a connection. If it is refused, returns the text to send before closing the socket. */
-  connect(transport: Transport): Connection | string {
+  /**
+   * Creates a connection. If it is refused, returns the text to send before closing the socket.
+   * @param certificate - Reads the verified certificate of a TLS client.
+   */
+  connect(transport: Transport, certificate?: () => ClientCertificate | null): Connection | string {
     this.refreshClock();
     if (this.isFull) {
       this.stats.rejected++;
@@ -245,7 +254,10 @@ export class RedisServer implements ConnectionServer {
       return protectedText;
     }
     this.stats.connections++;
-    return this.add(transport);
+    const connection = this.add(transport);
+    const pending = loginWithCertificate(this, connection, certificate);
+    if (pending !== undefined) connection.awaitPromise(pending);
+    return connection;
   }
 
   /** Creates a connection without the checks of `connect`. */

@@ -16,9 +16,9 @@ export function applyUserChange(server: ConnectionServer, name: string): void {
   const ended: ClientConnection[] = [];
   for (const client of server.clients.values()) {
     const { session } = client;
-    if (session.user.name === name) {
+    if (session.user.name === name && !session.user.isDeleted) {
       // Until it is closed, a deleted user's connection is denied all commands.
-      session.user = user ?? new User(name);
+      session.user = user ?? User.deleted(name);
       session.replica?.checkRights();
       if (user === undefined || !allowsSubscriptions(user, session)) ended.push(client);
       else if (client.blocked) recheckWait(server, client);

@@ -8,6 +8,7 @@ import { createHash } from "node:crypto";
 import { randomOf } from "../../../platform/testing/random.ts";
 import { Activity } from "../../../replica/api/activity.ts";
 import { Observers } from "../../../replica/api/observers.ts";
+import { noUserBarrier } from "../../../replica/api/user-barrier.ts";
 import { readError } from "../../../replica/prepare/admission.ts";
 import type { Reply } from "../../../resp/reply.ts";
 import { UserDirectory } from "../../../state/acl/directory.ts";
@@ -54,6 +55,7 @@ export class FakeEngine implements Engine {
     commandOf: () => null,
     end: () => false,
   };
+  userBarrier = noUserBarrier;
   readonly users = new UserDirectory(new FakeUsers(), new FakeHost());
   readonly slots = new FakeSlots();
   readonly identity = {

@@ -177,6 +177,9 @@ export class SqsService {
    */
   async answerHere(request: SqsAttempt, exchange: Exchange): Promise<SqsReply | null> {
     const { engine, host } = this.options;
+    // A deposed leader may not know about a revocation, or about a new access key.
+    const failure = engine.userBarrier.isCurrent ? null : await engine.userBarrier.pass("failover");
+    if (failure !== null) return this.refuse(request.headers, failure);
     let caller: Caller;
     let user: string;
     try {

@@ -4,10 +4,13 @@
  * @module
  */
 
+import type { StrongroomError } from "../../../../base/errors.ts";
 import { defaultName } from "../../../../state/acl/directory.ts";
 import { syntaxError } from "../../../../state/commands/errors.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
 import { describe } from "../../client-info.ts";
+import { noLeader } from "../../connection/client-relay.ts";
+import { afterBarrier, setLogin, unconfirmedText } from "../../connection/login.ts";
 import type { Call } from "../../context.ts";
 import { nameWords } from "../../monitor/name-words.ts";
 import { command, entryFlags } from "../define.ts";
@@ -16,24 +19,54 @@ const noPassword =
   "ERR AUTH <password> called without any password configured for the default user. " +
   "Are you sure your configuration is correct?";
 const wrongPassword = "WRONGPASS invalid username-password pair or user is disabled.";
+const loadingUsers =
+  "LOADING the node has not stored the users of its changed ACL file yet; retry, or see its log";
 
-/** @param name - The command's name. @throws CommandError WRONGPASS. */
-export function authenticate(call: Call, name: string, username: string, password: Buffer): void {
+interface Credentials {
+  /** The command's name. */
+  readonly command: string;
+  /** Null if the client has sent only a password. */
+  readonly username: string | null;
+  readonly password: Buffer;
+}
+
+/**
+ * Logs the client in, and then calls `reply`. Only current users can show that a password is wrong.
+ * @throws CommandError WRONGPASS, or an error that asks for another attempt.
+ */
+export function authenticate(call: Call, given: Credentials, reply: () => void) {
   const { server, client, args } = call;
-  const user = server.users.login(username, password);
-  server.audit.login(client, server.users.get(username), user === null ? wrongPassword : null);
-  if (user === null) {
-    const context = client.session.transaction === null ? "toplevel" : "multi";
-    const object = nameWords(name, args)[0] ?? name;
-    const refusal = { reason: "auth", context, object, user: username } as const;
-    server.aclLog.note(refusal, describe(call, client), server.nowMs);
-    throw new CommandError(wrongPassword);
-  }
-  client.session.user = user;
-  client.session.passwordDigest = server.users.host.sha256(password).toString("hex");
-  client.session.usesCertificate = false;
-  client.session.authenticated = true;
-  client.refresh();
+  const { users, userBarrier } = server;
+  const username = given.username ?? defaultName;
+  const digest = users.host.sha256(given.password).toString("hex");
+  const object = nameWords(given.command, args)[0] ?? given.command;
+  const find = () => users.loginWithDigest(username, digest);
+  const decide = (failure: StrongroomError | null): void => {
+    if (given.username === null && users.isKnown && users.default.nopass)
+      throw new CommandError(noPassword);
+    const error = find() === null ? refusalOf(call, failure) : null;
+    server.audit.login(client, users.get(username), error);
+    if (error !== null) {
+      const context = client.session.transaction === null ? "toplevel" : "multi";
+      const refusal = { reason: "auth", context, object, user: username } as const;
+      server.aclLog.note(refusal, describe(call, client), server.nowMs);
+      throw new CommandError(error);
+    }
+    client.session.passwordDigest = digest;
+    client.session.usesCertificate = false;
+    setLogin(server, client, find, failure);
+    reply();
+  };
+  if (!call.isQueued) return afterBarrier(server, find() === null ? "failover" : "brief", decide);
+  // A transaction cannot wait, but it has passed a read barrier unless the client is READONLY.
+  if (client.session.localReads && !userBarrier.isCurrent) throw new CommandError(noLeader);
+  decide(null);
+  return undefined;
+}
+
+function refusalOf({ server }: Call, failure: StrongroomError | null): string {
+  if (failure !== null) return unconfirmedText(failure);
+  return server.users.isLocked ? loadingUsers : wrongPassword;
 }
 
 export const auth = command({
@@ -46,11 +79,10 @@ export const auth = command({
   complexity: "O(passwords of the user)",
   arguments: "username^6.0.0? password",
   run: (call: Call) => {
-    const { server, args, reply } = call;
+    const { args, reply } = call;
     if (args.count > 2) throw syntaxError();
-    if (args.count === 1 && server.users.default.nopass) throw new CommandError(noPassword);
-    const username = args.count === 1 ? defaultName : args.text(0);
-    authenticate(call, "auth", username, args.bytes(args.count - 1));
-    reply.ok();
+    const username = args.count === 1 ? null : args.text(0);
+    const password = args.bytes(args.count - 1);
+    return authenticate(call, { command: "auth", username, password }, () => reply.ok());
   },
 });

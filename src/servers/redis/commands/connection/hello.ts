@@ -82,10 +82,13 @@ export const hello = command({
     const { server, client } = call;
     const protocol = protocolOf(call);
     const { user, password, name } = optionsOf(call);
-    if (password !== null) authenticate(call, "hello", user, password);
-    if (needsPassword(server.users, client.session)) throw new CommandError(notAuthenticated);
-    if (name !== null) client.session.name = name;
-    client.protocol = protocol;
-    about(call);
+    const greet = (): void => {
+      if (needsPassword(server.users, client.session)) throw new CommandError(notAuthenticated);
+      if (name !== null) client.session.name = name;
+      client.protocol = protocol;
+      about(call);
+    };
+    if (password === null) return greet();
+    return authenticate(call, { command: "hello", username: user, password }, greet);
   },
 });

@@ -2,6 +2,7 @@
  * RESET. +RESET. Restores the initial state of the connection.
  * @module
  */
+import { loginByDefault } from "../../connection/login.ts";
 import { newSession, unwatchAll } from "../../connection/session.ts";
 import { command, entryFlags } from "../define.ts";
 
@@ -23,5 +24,6 @@ export const reset = command({
     client.protocol = 2;
     client.refresh();
     reply.simple("RESET");
+    return loginByDefault(server, client);
   },
 });

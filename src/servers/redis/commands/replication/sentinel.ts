@@ -4,10 +4,13 @@
  * master. The command is available on both the data port and the sentinel port.
  * @module
  */
+
 import { splitAddress } from "../../../../base/address.ts";
+import type { StrongroomError } from "../../../../base/errors.ts";
 import type { Reply } from "../../../../resp/reply.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
 import { addressOf, usesTls } from "../../cluster-api.ts";
+import { afterBarrier, unconfirmedText } from "../../connection/login.ts";
 import type { Call, ServerCommand } from "../../context.ts";
 import { handOver } from "../cluster/cluster/failover.ts";
 import { type ClusterNode, shardsOf } from "../cluster/cluster/nodes-of.ts";
@@ -183,12 +186,17 @@ function hasFullAccess({ server, client }: Call, { users, settings }: Call["serv
 /** Clients that need no password must not be able to disrupt a database that requires one. */
 function failOver(call: Call): Promise<void> {
   const { users, dataServer } = call.server;
-  if (dataServer !== null && users.isOpen && !hasFullAccess(call, dataServer))
-    throw new CommandError(
-      "NOPERM the sentinel port has no password, so it cannot start a failover. Send the command " +
-        "to the data port, or set --sentinel-password",
-    );
-  return handOver(call);
+  if (dataServer === null || !users.isOpen) return handOver(call);
+  const requireAccess = (failure: StrongroomError | null): void => {
+    if (!hasFullAccess(call, dataServer))
+      throw new CommandError(
+        "NOPERM the sentinel port has no password, so it cannot start a failover. Send the " +
+          "command to the data port, or set --sentinel-password",
+      );
+    if (failure !== null) throw new CommandError(unconfirmedText(failure));
+  };
+  const checking = afterBarrier(dataServer, "failover", requireAccess);
+  return checking?.then(() => handOver(call)) ?? handOver(call);
 }
 
 function checkQuorum(call: Call): void {

@@ -1,0 +1,123 @@
+/**
+ * The one rule for every kind of login: a password, a certificate, or none at all.
+ *
+ * A login is decided after the user barrier, so it sees every acknowledged revocation. If no leader
+ * answers, it is decided from the node's last users instead, and is *provisional*. The client can
+ * then examine the node, but any command that reveals data or changes something waits for the
+ * barrier. After that, the login is decided again, and a different result closes the connection.
+ *
+ * As in Redis, a connection outlives its password, so a confirmed login is never checked again.
+ * See docs/decisions/0510-logins.md.
+ * @module
+ */
+import type { StrongroomError } from "../../../base/errors.ts";
+import { refusalText } from "../../../replica/api/refusal-text.ts";
+import type { LeaderWait } from "../../../replica/api/user-barrier.ts";
+import type { User } from "../../../state/acl/user.ts";
+import type { ClientConnection, ServerContext, Session, TableEntry } from "../context.ts";
+import { noLeader } from "./client-relay.ts";
+import { isQueued } from "./command-checks.ts";
+
+/** Half of the time for which a change of the users waits for a follower that is behind. */
+const refreshMs = 500;
+
+/** What probes, operators and the handshakes of client libraries need. */
+const provisionalCommands = new Set(
+  `acl|whoami asking client|capa client|getname client|id client|info client|no-touch client|reply
+  client|setinfo client|setname cluster|info cluster|keyslot cluster|myid cluster|myshardid
+  cluster|nodes cluster|replicas cluster|shards cluster|slaves cluster|slots command command|count
+  command|docs command|getkeys command|info command|list discard echo info multi ping readonly
+  readwrite role select sentinel|ckquorum sentinel|get-master-addr-by-name sentinel|master
+  sentinel|masters sentinel|myid sentinel|replicas sentinel|sentinels sentinel|slaves time`.split(
+    /\s+/,
+  ),
+);
+
+/** The error reply if the barrier has failed. */
+export function unconfirmedText(failure: StrongroomError): string {
+  return failure.code === "CLUSTER_NO_LEADER" ? noLeader : refusalText(failure);
+}
+
+/**
+ * Calls `decide` with the result of the user barrier.
+ * @returns undefined if it has done so without waiting, as on a leader.
+ */
+export function afterBarrier(
+  { userBarrier }: ServerContext,
+  wait: LeaderWait,
+  decide: (failure: StrongroomError | null) => void,
+): Promise<void> | undefined {
+  if (!userBarrier.isCurrent) return userBarrier.pass(wait).then(decide);
+  decide(null);
+  return undefined;
+}
+
+/**
+ * Logs the connection in as the user that `find` returns, or logs it out if there is none.
+ * @param failure - The result of the barrier.
+ */
+export function setLogin(
+  { users }: ServerContext,
+  client: ClientConnection,
+  find: () => User | null,
+  failure: StrongroomError | null,
+): void {
+  const { session } = client;
+  const user = find();
+  session.user = user ?? users.default;
+  session.authenticated = user !== null;
+  session.provisional = failure === null ? null : { isValid: () => find()?.name === user?.name };
+  client.refresh();
+}
+
+/** Logs a new or reset connection in as "default", if that user needs no password. */
+export function loginByDefault(server: ServerContext, client: ClientConnection) {
+  const { users, userBarrier } = server;
+  if (userBarrier.isCurrent || (users.isKnown && !users.isOpen)) return undefined;
+  const find = (): User | null => users.anonymous;
+  return afterBarrier(server, "brief", (failure) => setLogin(server, client, find, failure));
+}
+
+/** True if a command must wait for `confirmLogin`. */
+export function needsConfirmation(server: ServerContext, session: Session, entry: TableEntry) {
+  // A connection without a login is served only for as long as no password is required.
+  const isTolerated = !session.authenticated && server.relays && server.users.isOpen;
+  if ((session.provisional === null && !isTolerated) || entry.flags.has("no_auth")) return false;
+  // Neither NOAUTH nor a reply would be justified.
+  if (!session.authenticated && !server.users.isKnown) return true;
+  if (session.transaction !== null && isQueued(entry)) return false;
+  return !provisionalCommands.has(entry.name);
+}
+
+/** @returns the error for the waiting command, or null. It may close the connection. */
+export async function confirmLogin(server: ServerContext, client: ClientConnection) {
+  const failure = await server.userBarrier.pass("failover");
+  if (failure !== null) return unconfirmedText(failure);
+  decideAgain(client);
+  return null;
+}
+
+function decideAgain(client: ClientConnection): void {
+  if (client.session.provisional?.isValid() === false) client.revoke();
+  else client.session.provisional = null;
+  client.refresh();
+}
+
+/**
+ * Passes the barrier regularly. That confirms the logins of idle connections, and enforces changed
+ * permissions on a node that is not applying the log.
+ * @returns a function that stops it.
+ */
+export function keepUsersCurrent(server: ServerContext): () => void {
+  const refresh = async (): Promise<void> => {
+    cancel = server.host.later(refreshMs, refresh);
+    const earlier = new Map<ClientConnection, Session["provisional"]>();
+    for (const client of server.clients.values())
+      if (client.session.provisional !== null) earlier.set(client, client.session.provisional);
+    if ((await server.userBarrier.pass("brief")) !== null) return;
+    for (const [client, login] of earlier)
+      if (!client.closed && client.session.provisional === login) decideAgain(client);
+  };
+  let cancel = server.host.later(refreshMs, refresh);
+  return () => cancel();
+}
