@@ -1,7 +1,7 @@
 #!/bin/sh
-# Usage: old-release.sh first|second
-# Prints the path of the program of 1.0.0-rc.1 or 1.0.0-rc.2. The first call builds it from the
-# repository's history, unless FIRST_RELEASE_DIR or SECOND_RELEASE_DIR names a built checkout.
+# Usage: old-release.sh first|second|third
+# Prints the path of the program of 1.0.0-rc.1, rc.2 or rc.3. The first call builds it from the
+# repository's history, unless its variable below names a built checkout.
 set -eu
 case $1 in
 first)
@@ -10,6 +10,9 @@ first)
 second)
   version=1.0.0-rc.2 variable=SECOND_RELEASE_DIR
   commit=e3025bc6fb7cdc392865885865e041c87ec72468 ;;
+third)
+  version=1.0.0-rc.3 variable=THIRD_RELEASE_DIR
+  commit=27186aac80721ca558cfe0406d4a126f80c5552a ;;
 esac
 built=$(printenv "$variable" || true)
 [ -z "$built" ] || exec sh "$built/scripts/program.sh"

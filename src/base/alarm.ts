@@ -65,6 +65,7 @@ export const alarmMessages = {
     "a member of etcd returned a corrupted log entry, so the node used another member's copy; " +
     "see docs/operations/corruption.md",
   "log-truncate": "old log files could not be deleted; the next flush will retry",
+  "mixed-versions": "a node runs an incompatible version; stop it, and upgrade it",
   "observer-failed":
     "a reply, event or statistic was lost because of a bug; the data is not affected",
   "pages-lost": "the disk space of a deleted collection could not be freed",

@@ -75,16 +75,18 @@ test.for(["behind the log", "after a key rotation"])(
   },
 );
 
-test("membership: a node registers with a leader that cannot report its epochs", async () => {
+test("membership: a node registers only after the leader has reported its epochs", async () => {
   const cluster = new TestCluster();
   const nodes = await started(cluster, "a");
   await (await cluster.open("b")).node.close();
-  const peers = interceptCall(cluster.peers.at("b"), registeredEpochsCall, () =>
-    Promise.reject(new StrongroomError("PEER_BEHIND")),
+  let calls = 0;
+  const peers = interceptCall(cluster.peers.at("b"), registeredEpochsCall, (send) =>
+    ++calls < 3 ? Promise.reject(new StrongroomError("PEER_BEHIND")) : send(),
   );
   const root = cluster.storage.connect(Date.now);
   const parts = { root, peers, peerAddress: "b", clientAddress: "b:6379" };
   nodes.push(await cluster.open("b", {}, { cluster: parts }));
+  expect(calls).toBe(3);
   await requireUnharmed(nodes);
   await closeAll(nodes);
 });

@@ -27,18 +27,11 @@ import { sendSnapshot } from "./snapshot/send.ts";
 import { hasNoEpochs } from "./storage-registration.ts";
 
 /**
- * The digest of the node's data right after an entry that it has not applied yet. The first call
+ * The digest of a range of keys right after an entry that it has not applied yet. The first call
  * starts the work, which ends a few seconds after the last call. Index 0 only reports progress.
  */
 export const digestCall = definePeerCall(
   "digest",
-  { idempotent: true },
-  (service: PeerService, index: number) => service.digest(index, { number: 0, count: 1 }),
-);
-
-/** Like `digestCall`, for a range of the keys. Versions up to 1.0.0-rc.2 do not serve it. */
-export const rangeDigestCall = definePeerCall(
-  "range-digest",
   { idempotent: true },
   (service: PeerService, { index, range }: { index: number; range: KeyRange }) =>
     service.digest(index, range),
@@ -54,14 +47,7 @@ export const keyringCall = definePeerCall(
   },
 );
 
-export const serviceCalls = [
-  positionCall,
-  durableCall,
-  digestCall,
-  rangeDigestCall,
-  keyringCall,
-  adoptCall,
-];
+export const serviceCalls = [positionCall, durableCall, digestCall, keyringCall, adoptCall];
 
 /** A restore ends by rotating the peer key, and every recovery begins a new session. */
 export function isFreshlyRestored(replica: Replica): boolean {

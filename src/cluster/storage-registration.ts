@@ -186,8 +186,6 @@ export class StorageRegistration {
     const { peers, identity } = this.replica.node;
     const found = await peers.atNode(leader, registeredEpochsCall, identity.id).catch((error) => {
       if (!isStrongroomError(error)) throw error;
-      // Version 1.0.0-rc.2 does not serve the call.
-      if (error.code === "PEER_BEHIND") return [];
       if (!error.retryable) this.report(error);
       return null;
     });

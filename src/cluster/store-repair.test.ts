@@ -193,20 +193,22 @@ test("repair: a long verification survives the loss of some of its polls", async
   expect(polls.size).toBe(1);
 });
 
-test("repair: a version that cannot verify serves an outdated node, but no repair", async () => {
-  const { cluster, nodes, start, settle, corrupt } = await filled("ab");
+test("repair: an outdated store waits until the sender has verified its own", async () => {
+  const { cluster, nodes, start, settle } = await filled("ab");
   const at = cluster.peers.at.bind(cluster.peers);
-  const unserved = () => Promise.reject(new StrongroomError("PEER_BEHIND", "it does not serve it"));
-  cluster.peers.at = (name) => interceptCall(at(name), verifyStoreCall, unserved);
+  let declines = true;
+  cluster.peers.at = (name) =>
+    interceptCall(at(name), verifyStoreCall, (send) =>
+      declines ? Promise.reject(new StrongroomError("PEER_BEHIND")) : send(),
+    );
   await nodes.b.node.close();
   await nodes.a.run("incr", "n");
   await settle([nodes.a]);
-  await (await start("b")).node.joined;
+  await untilEvent(await start("b"), "store-repair-waits");
+  expect(eventsOf(nodes.b)).not.toContain("snapshot-received");
+  declines = false;
+  await nodes.b.node.joined;
   expect(eventsOf(nodes.b)).toContain("snapshot-received");
-  corrupt("b", "x");
-  await unreadable(nodes.b);
-  await until(() => problemOf(nodes.b).includes("does not serve it"));
-  expect(await unreadable(nodes.b)).toBe("x");
 });
 
 test.for(["MANIFEST", ".segment"])(
@@ -261,19 +263,6 @@ test("repair: a member that has reached its daily limit does not hold up another
   await unreadable(nodes.c);
   await untilEvent(nodes.c, "store-repaired");
   expect(await unreadable(nodes.c)).toBe("");
-});
-
-test("repair: a corrupted leader hands over to a version that cannot verify", async () => {
-  const { nodes, corrupt } = await filled("ab");
-  const { scrubber } = replicaOf(nodes.b);
-  vi.spyOn(scrubber, "status", "get").mockReturnValue(undefined as never);
-  vi.spyOn(scrubber, "verdictFor").mockImplementation(() => {
-    throw new StrongroomError("PEER_BEHIND");
-  });
-  corrupt("a", "x");
-  await unreadable(nodes.a);
-  await until(() => nodes.b.node.cluster?.leads === true);
-  expect([await unreadable(nodes.a), await unreadable(nodes.b)]).toEqual(["x", ""]);
 });
 
 test("repair: a store that does not open for another reason is refused", async () => {

@@ -56,7 +56,7 @@ export const verifyStoreCall = definePeerCall(
 
 /**
  * Has a node verify its store, for as long as it keeps answering.
- * @throws STORE_DAMAGED; PEER_BEHIND if its version cannot; other errors of the call.
+ * @throws STORE_DAMAGED, and the errors of the call.
  */
 async function verifyAt(node: NodeSystem, member: Member, isOver: () => boolean): Promise<void> {
   const id = node.random.public(16).toString("hex");
@@ -85,14 +85,12 @@ async function verifyAt(node: NodeSystem, member: Member, isOver: () => boolean)
 
 /**
  * Asks one node after the other, because a verification takes much of a disk's bandwidth.
- * @param trustsOldVersions - Also accept a node whose version cannot verify its store.
  * @returns the first one whose store is intact, or STORE_REPAIR_WAITS.
  */
 async function firstIntact(
   node: NodeSystem,
   members: readonly Member[],
   isOver: () => boolean,
-  trustsOldVersions = false,
 ): Promise<Member | StrongroomError> {
   const reasons: string[] = [];
   for (const member of members) {
@@ -101,7 +99,6 @@ async function firstIntact(
       return member;
     } catch (error) {
       if (!isStrongroomError(error)) throw error;
-      if (error.code === "PEER_BEHIND" && trustsOldVersions) return member;
       const reason = error.code === "STORE_DAMAGED" ? "its store is corrupted" : error.detail;
       reasons.push(`node ${member.nodeId}: ${reason}`);
     }
@@ -163,12 +160,7 @@ export function addStoreRepairJob(
     const members = fit.map(({ member }) => member);
     const source = await firstIntact(node, members, isOver);
     if (isOver()) return;
-    if (source instanceof StrongroomError) {
-      // Version 1.0.0-rc.2 cannot verify its store, but can most likely serve every key.
-      const older = fit.find(({ status }) => status !== null && status.scrub === undefined);
-      if (older !== undefined) await resign(older.member.incarnation);
-      throw source;
-    }
+    if (source instanceof StrongroomError) throw source;
     await resign(source.incarnation);
     // Another member may have begun its repair during the verification.
     requireTurn(node, log, await peersOf(node, log));
@@ -272,7 +264,7 @@ export class StoreReplacement {
       return { members: verified, acceptsCorruption: false };
     const isOver = (): boolean => cluster?.isLost === true;
     const limit = this.corruption === null ? null : limitOf(system);
-    const source = limit ?? (await firstIntact(system, members, isOver, !isRepair));
+    const source = limit ?? (await firstIntact(system, members, isOver));
     if (source instanceof StrongroomError) return this.waitReason(source);
     return { members: [source], acceptsCorruption: false };
   }

@@ -189,7 +189,8 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
       },
       isValid: (text, mac) => this.isValid(group, text, mac),
       report: (problem) => {
-        if (group === this.own) this.report(problem);
+        if (group === this.own || problem.code === "CLUSTER_VERSIONS_MIXED")
+          this.report(problem, group);
       },
     };
   }
@@ -344,6 +345,7 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
     const detail = `group ${group}: ${problem.explain()}`;
     if (problem.code === "CLUSTER_CLOCK_AHEAD") alarm("clock", problem, detail);
     else if (problem.code === "CLUSTER_LIFE_REFUSED") alarm("life-refused", problem, detail);
+    else if (problem.code === "CLUSTER_VERSIONS_MIXED") alarm("mixed-versions", problem, detail);
     else alarm("document-refused", problem, detail);
   }
 

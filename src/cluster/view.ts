@@ -40,7 +40,7 @@ import { syncUsers, usersProblem } from "./group-users.ts";
 import { fenceGroup, requireCurrentHome } from "./homes.ts";
 import { NodeMachines } from "./machines/machines.ts";
 import type { Membership } from "./membership.ts";
-import { digestCall, type PeerService, rangeDigestCall } from "./peer-service.ts";
+import { digestCall, type PeerService } from "./peer-service.ts";
 import { Recovery } from "./recovery/recovery.ts";
 import { removeGroup } from "./remove-group.ts";
 import { differences } from "./slots/environment.ts";
@@ -183,10 +183,7 @@ export class MemberView implements ClusterMembership {
     return this.comparison.step(clock, count, (range) =>
       compareReplicas({
         members: this.newest.filter(({ alive, waits }) => alive && waits !== true),
-        digest: (member, index) =>
-          range.count === 1
-            ? this.peers.atNode(member, digestCall, index)
-            : this.peers.atNode(member, rangeDigestCall, { index, range }),
+        digest: (member, index) => this.peers.atNode(member, digestCall, { index, range }),
         scheduler,
       }),
     );

@@ -2,6 +2,7 @@
 // a node that is down or halted does not prevent a rotation.
 // @module-tag virtual-time
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { StrongroomError } from "../base/errors.ts";
 import { closeAll, TestCluster } from "../cluster/testing/nodes.ts";
 import { replicaOf } from "../node/restore/testing/rig.ts";
 import { fresh, type TestNode } from "../node/testing/harness.ts";
@@ -60,6 +61,15 @@ test("gate: a key that a follower cannot unwrap is never proposed", async () => 
   Object.assign(keksOfC.made.get("test:1") as object, { gone: true });
   await expect(rotate()).rejects.toThrow("[KEK_DENIED] node c");
   expect(cluster.group.last).toBe(last);
+});
+
+test("gate: a node that declines the check is asked again, and never skipped", async () => {
+  const behind = new StrongroomError("PEER_BEHIND");
+  const calls = vi.spyOn(replicaOf(nodes[0]).node.peers, "atNode").mockRejectedValueOnce(behind);
+  expect((await rotate()).changed).toBe(true);
+  calls.mockRejectedValue(behind);
+  await expect(rotate()).rejects.toThrow("CONTROL_MEMBER_INCAPABLE");
+  calls.mockRestore();
 });
 
 test("gate: a halted node does not prevent a rotation", async () => {

@@ -44,6 +44,9 @@ const trialUnwrapCall = definePeerCall(
 
 export const gateCalls = [preconditionsCall, trialUnwrapCall];
 
+const isUnanswered = (error: unknown): boolean =>
+  isStrongroomError(error, "PEER_UNREACHABLE", "PEER_BEHIND");
+
 /** Asks until the node responds or is declared dead. */
 async function checkMember({ node }: Replica, log: ClusterLog, member: Member): Promise<void> {
   const isAlive = (): boolean =>
@@ -51,14 +54,13 @@ async function checkMember({ node }: Replica, log: ClusterLog, member: Member): 
   const policy = {
     backoff: retryMs,
     deadlineMs: Math.max(callMsMax, silenceTimeouts * log.failureTimeoutMs),
-    retryIf: (error: Error) => isStrongroomError(error, "PEER_UNREACHABLE") && isAlive(),
+    retryIf: (error: Error) => isUnanswered(error) && isAlive(),
   };
   try {
     await retry(node, policy, () => node.peers.atNode(member, preconditionsCall));
   } catch (error) {
-    // Version 1.0.0-rc.1 does not serve the call, and keys must stay changeable during an upgrade.
-    if (!isAlive() || isStrongroomError(error, "PEER_BEHIND")) return;
-    if (!isStrongroomError(error, "PEER_UNREACHABLE")) throw errorAtNode(error, member.nodeId);
+    if (!isAlive()) return;
+    if (!isUnanswered(error)) throw errorAtNode(error, member.nodeId);
     const detail = `${member.nodeId}: it is running, but unreachable; repair the link or stop it`;
     throw new StrongroomError("CONTROL_MEMBER_INCAPABLE", detail, { cause: error });
   }

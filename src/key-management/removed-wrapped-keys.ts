@@ -71,9 +71,7 @@ export async function requireRemovalAtMembers(replica: Replica): Promise<void> {
   try {
     await requireAllRunning(replica);
     await node.peers.atEveryNode(confirmRemovalCall, control.keyringIndex, (error, member) => {
-      // Versions up to 1.0.0-rc.2 do not serve the call, and a leak cannot wait for an upgrade.
-      if (!isStrongroomError(error, "PEER_BEHIND"))
-        throw errorAtNode(error, (member ?? cluster.self).nodeId);
+      throw errorAtNode(error, (member ?? cluster.self).nodeId);
     });
   } catch (cause) {
     if (!isStrongroomError(cause)) throw cause;

@@ -137,6 +137,13 @@ describe.each(["remove", "replace"])("%s a KEK", (how) => {
     await returned.node.close();
   });
 
+  test("it does not succeed while a follower declines to confirm it", async () => {
+    const { leader, follower } = await openPair();
+    const served: Map<string, unknown> = Reflect.get(follower.replica.node.peers, "served");
+    served.delete("confirm-kek-removal");
+    await expect(drop(leader, fresh())).rejects.toThrow(/KEK_REMOVAL_INCOMPLETE.*node b/);
+  });
+
   test("a follower repeats a failed purge, despite a partition and a fence", async () => {
     const { cluster, leader, follower } = await openPair();
     await leader.keys.rotate(fresh(), "log", 0);

@@ -5,7 +5,6 @@
  * @module
  */
 import { assert } from "../base/assert.ts";
-import { isStrongroomError } from "../base/errors.ts";
 import { acceptDocument, compareDocuments, isRefusal, withEpochs } from "../cluster/document.ts";
 import { keyringCall } from "../cluster/peer-service.ts";
 import type { GroupDocument } from "../cluster/recovery/generation.ts";
@@ -50,13 +49,7 @@ export class SharedDocument implements GroupDocument {
    * @throws PEER_UNREACHABLE, and the errors of `read`.
    */
   async readAt(sender: Member): Promise<KeyringFileDocument | null> {
-    try {
-      return await this.accept(await this.node.peers.atNode(sender, keyringCall));
-    } catch (error) {
-      // Version 1.0.0-rc.1 does not serve the call.
-      if (!isStrongroomError(error, "PEER_BEHIND")) throw error;
-      return this.read();
-    }
+    return this.accept(await this.node.peers.atNode(sender, keyringCall));
   }
 
   private async accept(bytes: Buffer | null): Promise<KeyringFileDocument | null> {

@@ -73,8 +73,8 @@ export class MemberOpening {
   /** Number of closers that stay registered for the whole lifetime of the node. */
   private readonly kept: number;
   /**
-   * A second membership, which shows that this node is running while it opens a snapshot. A purge,
-   * and any leader up to version 1.0.0-rc.2, keeps entries only for running nodes.
+   * A second membership, which shows that this node is running while it opens a snapshot. A purge
+   * keeps entries only for running nodes.
    */
   private holder: ClusterLog | null = null;
   /** They stay until the node has caught up, because the log may move on before that. */

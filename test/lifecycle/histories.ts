@@ -10,7 +10,13 @@ import type { Operator } from "./operator.ts";
 import { restore } from "./procedures/backup.ts";
 import type { Procedure } from "./procedures/index.ts";
 import { rotate } from "./procedures/keys.ts";
-import { oldRelease, recover, replaceNode, restartInTurn } from "./procedures/machines.ts";
+import {
+  oldRelease,
+  recover,
+  replaceNode,
+  restartInTurn,
+  restartTogether,
+} from "./procedures/machines.ts";
 import { initCluster } from "./procedures/own-etcd.ts";
 import { marker } from "./site.ts";
 
@@ -98,7 +104,7 @@ async function createdByRelease(operator: Operator, release: "first" | "second")
   for (const node of nodes) node.program = program;
   await found(operator, nodes);
   await rotate(operator, "storage");
-  await restartInTurn(operator.cluster);
+  await restartTogether(operator);
 }
 
 export const histories: Readonly<Record<string, Procedure>> = {

@@ -30,7 +30,15 @@ export const peerErrors = {
     kept: "no data was sent",
     todo:
       "check that the address belongs to the right node, and that both nodes run compatible " +
-      "versions",
+      "versions; to upgrade from 1.0.0-rc.3 or earlier, stop all nodes first",
+  },
+  CLUSTER_VERSIONS_MIXED: {
+    retryable: false,
+    what: "nodes of this cluster run versions that cannot work together",
+    kept: "no data was lost, and the version that leads each group keeps serving it",
+    todo:
+      "stop all nodes that run the old version, in every group, and only then start them with " +
+      "the new one (see docs/operations/upgrade.md)",
   },
   CLUSTER_CUT_OFF: {
     retryable: true,

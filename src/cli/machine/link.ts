@@ -18,8 +18,8 @@ export interface NodeOrders
   readonly secret: Buffer;
   /** True if an earlier step of the recovery has already waited for the former leaders. */
   readonly hasWaited: boolean;
-  /** See `LocalMachine`. */
-  readonly canRollOver?: true;
+  /** The supervisor's `protocolVersion`. The program may have been replaced since its start. */
+  readonly protocol: number;
 }
 
 interface SentError {

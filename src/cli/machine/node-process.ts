@@ -5,6 +5,7 @@
  */
 import type { ChildProcess } from "node:child_process";
 import { StrongroomError } from "../../base/errors.ts";
+import { protocolVersion } from "../../base/protocol.ts";
 import type { Supervisor } from "../../platform/process/supervisor.ts";
 import { startsLog } from "../../replica/api/machine-api.ts";
 import type { Host } from "./host.ts";
@@ -87,7 +88,7 @@ export class NodeProcess {
           file,
           secret,
           hasWaited,
-          canRollOver: true,
+          protocol: protocolVersion,
         };
       },
       update: (change) => {

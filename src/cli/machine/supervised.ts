@@ -6,6 +6,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { protocolVersion } from "../../base/protocol.ts";
 import { endpointsOf } from "../../cluster/machines/addresses.ts";
 import { tokenOf } from "../../cluster/machines/machines.ts";
 import { wrapSecret } from "../../cluster/machines/member-file.ts";
@@ -33,6 +34,9 @@ import { EtcdConnections } from "./etcd-connections.ts";
 import { Link, type NodeCalls, type NodeOrders, type SupervisorCalls, tlsPaths } from "./link.ts";
 
 const pauseMs = 100;
+const otherSupervisor =
+  "the program was replaced by a version that cannot work with its running supervisor; no data " +
+  "was lost; stop the service on all machines, and then start it with the new version";
 
 export class Supervised {
   orders!: NodeOrders;
@@ -61,6 +65,9 @@ export class Supervised {
     this.orders = await this.link.call("orders", null);
     this.use(this.file ?? this.orders.file);
     try {
+      // The supervisor logs this error, so it must be one that all versions know.
+      if (this.orders.protocol !== protocolVersion)
+        throw new StrongroomError("PEER_REFUSED", otherSupervisor);
       const status = await serve();
       if (this.stop.reason?.kind === "fatal") await report(this.stop.reason.error);
       return status;
@@ -131,7 +138,6 @@ export class Supervised {
       update: (change) => this.link.call("update", change),
       wrap: (kek) => wrapSecret(this.orders.secret, this.file.etcdId, kek),
       secret: this.orders.secret,
-      canRollOver: this.orders.canRollOver === true,
       adopt: async (authority) => {
         await this.link.call("adopt", authority);
         authority.secret.copy(this.orders.secret);

@@ -10,7 +10,7 @@ import { pause, until } from "../../platform/testing/wait.ts";
 import type { Comparison, KeyRange } from "../../replica/api/doctor-api.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
-import { rangeDigestCall } from "../peer-service.ts";
+import { digestCall } from "../peer-service.ts";
 import { closeAll, inStep, leaderOf, TestCluster } from "../testing/nodes.ts";
 import { compareReplicas } from "./comparison.ts";
 import { RangeComparison } from "./ranges.ts";
@@ -88,7 +88,7 @@ test("comparison: ranges cover each key once, and reveal a difference", async ()
     const inRange = async (range: KeyRange): Promise<Comparison> => {
       const members = cluster?.members ?? [];
       const digest = (member: Member, index: number) =>
-        node.peers.atNode(member, rangeDigestCall, { index, range });
+        node.peers.atNode(member, digestCall, { index, range });
       const step = await compareReplicas({ members, digest, scheduler: node.scheduler });
       expect(step.replicas[0].scanned).toBeLessThan(300);
       return step;

@@ -149,7 +149,7 @@ export class NodeMachines implements Machines {
       this.replica.node.peers
         .atNode(member, callBackCall, this.log.self.incarnation)
         .catch((error) => {
-          // That node is reported itself, or has version 1.0.0-rc.2, which does not serve the call.
+          // That node is reported itself, or has not seen this node's liveness record yet.
           if (!isStrongroomError(error)) throw error;
           return null;
         });

@@ -29,7 +29,6 @@ class Machine implements Omit<LocalMachine, "members" | "wrap"> {
   readonly nodeId = systemRandom.public(8).toString("hex");
   isMemberUp = true;
   isNodeUp = true;
-  canRollOver = true;
   secret = Buffer.alloc(32, 1);
   file = { state: "member", address: this.address, etcdId: "ab".repeat(16) } as MemberFile;
   tls = credentialsOf(this, systemRandom);
@@ -141,7 +140,6 @@ test.each([
   [{ isMemberUp: false, isNodeUp: false }, "cluster remove machine:6382"],
   [{ isMemberUp: false }, "waiting for its etcd member"],
   [{ isNodeUp: false }, "waiting for its node"],
-  [{ canRollOver: false }, "must be upgraded"],
 ])("rollover: no step is taken beside a machine with %j", async (change, advice) => {
   const cluster = new Cluster();
   Object.assign(cluster.machines[2], change);

@@ -7,7 +7,7 @@
  * @module
  */
 import { createHmac } from "node:crypto";
-import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { StrongroomError } from "../../base/errors.ts";
 import { labels } from "../../base/labels.ts";
 import { activeKey } from "../../control/document.ts";
 import { inMemberFileTurn, wrapWith } from "../../key-management/member-files.ts";
@@ -90,7 +90,7 @@ export const rolloverCall = definePeerCall(
   { idempotent: true },
   async ({ node }: Pick<Replica, "node">, step: Step): Promise<Held> => {
     const local = node.cluster?.machine;
-    if (local?.canRollOver !== true) throw new StrongroomError("PEER_BEHIND");
+    if (local === undefined) throw new StrongroomError("PEER_REFUSED", "it has no supervisor");
     return inMemberFileTurn(local, async () => {
       await take(node, local, step);
       return heldBy(local);
@@ -122,8 +122,7 @@ export async function advanceRollover(
     peers
       .atNode({ nodeId: to.nodeId, peerAddress: to.address }, rolloverCall, step)
       .catch((error) => {
-        if (!isStrongroomError(error, "PEER_BEHIND")) throw errorAtNode(error, to.nodeId);
-        throw incomplete(to, "is starting, or must be upgraded from 1.0.0-rc.2 and restarted");
+        throw errorAtNode(error, to.nodeId);
       });
   for (const machine of machines) requireUp(machine);
   const all = await Promise.all(machines.map((one) => send(one, { kind: "report" })));

@@ -241,8 +241,7 @@ export class Recovery {
   ): Promise<"fork" | "later-entries" | "positions" | null> {
     if (!ends.every((end) => end !== null)) return "positions";
     // Plaintext entries are not authenticated, so etcd could have given them any session.
-    if (report.isLogEncrypted === false && answers.some((one) => one.report.isLogEncrypted))
-      return "fork";
+    if (!report.isLogEncrypted && answers.some((one) => one.report.isLogEncrypted)) return "fork";
     const others = [...answers.map((one) => one.report.position), ...ends];
     const [{ report: again }] = await askPositions(this.deps.peers, [member], others);
     if (again?.position.index !== report.position.index) return "positions";

@@ -176,11 +176,8 @@ export class RemoteSide implements GroupSide {
     return this.groups.call(this.group, redisReplicasCall, null);
   }
 
-  /** Versions up to 1.0.0-rc.2 lack this call. If the group is down, the next write reports it. */
-  async requireRoom(keyCount: number): Promise<void> {
-    await this.groups.call(this.group, roomCall, keyCount).catch((error) => {
-      if (!isStrongroomError(error) || error.code === "SLOTS_TARGET_FULL") throw error;
-    });
+  requireRoom(keyCount: number): Promise<void> {
+    return this.groups.call(this.group, roomCall, keyCount);
   }
 
   begin(target: number, slots: SlotTable): Promise<number> {

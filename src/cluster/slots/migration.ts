@@ -92,7 +92,7 @@ class Migration {
   async run(): Promise<void> {
     const { copies, deps } = this;
     let part = await copies.next();
-    await this.target.requireRoom(copies.keyCountMin);
+    await this.sender.requireRoom(copies.keyCountMin);
     for (; part !== null; part = await copies.next()) {
       await this.send(part);
       await this.limitBacklog();

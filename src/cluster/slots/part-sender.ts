@@ -47,6 +47,22 @@ export class PartSender {
     return new SlotState(new Map([[name, to]]));
   }
 
+  private get policy(): RetryPolicy {
+    return {
+      backoff: retryMs,
+      retryIf: (error, { failingMs }) =>
+        failingMs < outageMsMax &&
+        isRetryable(error) &&
+        !isStrongroomError(error, "SLOTS_MOVE_FAILED"),
+      onRetry: this.deps.check,
+    };
+  }
+
+  /** Call before the first part. @throws SLOTS_TARGET_FULL, or an error from `GroupSide`. */
+  requireRoom(keyCount: number): Promise<void> {
+    return retry(this.deps, this.policy, () => this.deps.target.requireRoom(keyCount));
+  }
+
   /**
    * Waits for the previous part, and starts writing this one.
    * @throws the error of the previous part: SLOTS_MOVE_FAILED, or one from `GroupSide`.
@@ -67,18 +83,10 @@ export class PartSender {
   }
 
   private async write(keys: readonly MovedKey[]): Promise<void> {
-    const { target, source, check } = this.deps;
+    const { target, source } = this.deps;
     const next = { ...this.incoming, parts: this.incoming.parts + 1 };
     const row = this.expected.setIncoming(source, next);
-    const policy: RetryPolicy = {
-      backoff: retryMs,
-      retryIf: (error, { failingMs }) =>
-        failingMs < outageMsMax &&
-        isRetryable(error) &&
-        !isStrongroomError(error, "SLOTS_MOVE_FAILED"),
-      onRetry: check,
-    };
-    await retry(this.deps, policy, async () => {
+    await retry(this.deps, this.policy, async () => {
       if (await target.write(row, keys)) return;
       if ((await target.state()).rows.get(row.name) === row.to) return;
       const why = "the keys on the target were deleted during the migration";

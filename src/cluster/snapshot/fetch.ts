@@ -127,7 +127,7 @@ async function fetchFrom(
     const held = await received.fingerprints(primitives);
     const { position, acceptCorrupted } = receiver;
     const acceptsCorruption = acceptCorrupted !== undefined;
-    const need = { from: log.first, position, wantsSize: true, acceptsCorruption };
+    const need = { from: log.first, position, acceptsCorruption };
     const stream = network.snapshot(member, need, held);
     return receiveSnapshot(receiver, whileRunning(stream, stopping), copying).finally(() => {
       const { length } = received.names;

@@ -3,9 +3,9 @@
  * file `incoming` exists. After a crash, the next start deletes the store, and the node asks for
  * the files that it has not received yet.
  *
- * Hazard: the sender may be a version that does not verify its files. The receiver may lack their
+ * Hazard: files can be corrupted after the sender has verified them. The receiver may lack their
  * keys until it has opened the new store, so it verifies the checksums of what it has written.
- * Those of an opaque segment need the key, but every version that sends one can verify it.
+ * Those of an opaque segment need the key, so only the sender verifies them.
  * @module
  */
 

@@ -18,7 +18,7 @@ import { emptyFolder, fingerprintOf } from "./files.ts";
 
 let streams = 0;
 
-type Wishes = Pick<SnapshotNeed, "wantsSize" | "acceptsCorruption">;
+type Wishes = Pick<SnapshotNeed, "acceptsCorruption">;
 
 /** Reads a file from its start to its end. */
 interface SentFile {
@@ -94,7 +94,7 @@ async function* texts(
   replica: Replica,
   directory: string,
   held: HeldFiles,
-  { wantsSize = false, acceptsCorruption = false }: Wishes,
+  { acceptsCorruption = false }: Wishes,
 ): AsyncGenerator<Buffer> {
   const { disk, primitives, scheduler } = replica.node;
   const open = openerOf(replica, directory, acceptsCorruption);
@@ -114,7 +114,7 @@ async function* texts(
     }
     await scheduler.yieldNow();
   }
-  if (wantsSize) yield labelOf("", missingBytes);
+  yield labelOf("", missingBytes);
   const buffer = Buffer.alloc(chunkTextBytes);
   for (const name of missing) {
     const file = open(name);

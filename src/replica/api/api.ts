@@ -199,7 +199,7 @@ export interface NodeStatus {
    * Present while the node builds search indexes that existed before, for example after a start.
    */
   readonly rebuildsSearch?: true;
-  /** Absent in versions up to 1.0.0-rc.2. */
+  /** The admin port omits it here, and reports it with each member. */
   readonly scrub?: ScrubStatus;
 }
 

@@ -86,8 +86,6 @@ export interface LocalMachine {
   /** Wraps the authority's secret, and checks that the KEK can unwrap it. @throws KEK_*. */
   wrap(kek: Kek): Promise<string>;
   readonly secret: Buffer;
-  /** False below a supervisor of 1.0.0-rc.2, which lacks the following calls. */
-  readonly canRollOver: boolean;
   /** Switches to another authority, and still trusts the former one. It copies the secret. */
   adopt(authority: NewAuthority): Promise<void>;
   /** Restarts etcd without the former authority, and closes the connections to all members. */

@@ -22,8 +22,6 @@ export interface SnapshotNeed {
   readonly from: LogIndex;
   /** The position of the store that the snapshot replaces. */
   readonly position: Position;
-  /** Asks for the size of the transfer. Versions up to 1.0.0-rc.2 neither ask nor answer. */
-  readonly wantsSize?: boolean;
   /** Asks for the files as they are, because no node has an intact store. */
   readonly acceptsCorruption?: boolean;
 }

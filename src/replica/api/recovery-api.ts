@@ -12,8 +12,8 @@ export interface PositionReport {
   readonly contains: readonly boolean[];
   /** The generation in the node's keyring file. */
   readonly generation: number;
-  /** True if the node's history has reached the encrypted log. Version 1.0.0-rc.1 omits it. */
-  readonly isLogEncrypted?: boolean;
+  /** True if the node's history has reached the encrypted log. */
+  readonly isLogEncrypted: boolean;
   /** False for a node that started with an empty directory and has not joined yet. */
   readonly hasData: boolean;
   /** True if the node's data has been in use beside other groups, and is not freshly restored. */

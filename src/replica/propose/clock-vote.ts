@@ -42,13 +42,8 @@ export function countVotes(
     const aheadMsMax = wallState === "stepped" ? clockStepMsMax : clockGapMsMax;
     return wallMs >= runningMs - clockStepMsMax && wallMs <= runningMs + aheadMsMax;
   };
-  const knownMs = Math.max(runningMs, isPlausible(own) ? own.wallMs : 0);
-  const counted = others.filter((vote) => {
-    // An earlier version keeps publishing a time that its clock has shown only for a moment.
-    if (vote.isUpperBound && vote.wallMs > knownMs + skewMsMax) return false;
-    // The clock of a stopped node cannot be corrected.
-    return !vote.isSilent || isPlausible(vote);
-  });
+  // The clock of a stopped node cannot be corrected.
+  const counted = others.filter((vote) => !vote.isSilent || isPlausible(vote));
   const votes = [own, ...counted];
   const plausible = votes.filter(isPlausible);
   const implausible = votes.filter((vote) => !isPlausible(vote));

@@ -5,8 +5,7 @@
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
-
-const version = 2;
+import { protocolVersion as version } from "../../base/protocol.ts";
 
 interface Greeting {
   readonly version: number;
@@ -26,7 +25,11 @@ export function encodeGreeting(from: string, to: string): Buffer {
 export function checkGreeting(payload: Buffer, self: string): string {
   const greeting = (JSON.parse(payload.toString()) ?? {}) as Greeting;
   if (greeting.version !== version) {
-    const detail = `it uses protocol version ${greeting.version}, but this node uses ${version}`;
+    // The other node shows this text, and may not know any more specific error code.
+    const detail =
+      `node ${greeting.from} uses protocol version ${greeting.version} and node ${self} uses ` +
+      `${version}, so they cannot run in one cluster; no data was lost; stop all nodes of the ` +
+      "older version, and then start them with the newer one";
     throw new StrongroomError("PEER_REFUSED", detail);
   }
   if (greeting.to !== self || greeting.from === self)

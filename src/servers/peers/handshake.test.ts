@@ -9,7 +9,7 @@ test("greeting: the version, the receiver and the sender are each checked", () =
   const check = (change: object) =>
     checkGreeting(Buffer.from(JSON.stringify({ ...valid, ...change })), "b");
   expect(check({})).toBe("a");
-  for (const change of [{ version: 1 }, { version: 99 }, { to: "c" }, { from: "b" }])
+  for (const change of [{ version: 2 }, { version: 99 }, { to: "c" }, { from: "b" }])
     expect(() => check(change)).toThrow("PEER_REFUSED");
 });
 

@@ -274,14 +274,13 @@ export class PeerLink implements StreamLink {
   }
 
   private checkSessionKeys(): void {
-    const { identity, bytes, proofs } = this.input;
+    const { identity, bytes } = this.input;
     const isOutdated = !this.keys.some((key) => key.identity === identity);
     this.outdatedChecks = isOutdated ? this.outdatedChecks + 1 : 0;
     const isDue = --this.renewalChecks <= 0 || isOutdated || bytes >= keyBytesMax;
     if (this.outdatedChecks > outdatedChecksMax)
       this.end(new StrongroomError("PEER_UNREACHABLE", "the peer key was replaced"));
-    // A version that sends no proofs cannot resume a link either.
-    else if (isDue && proofs !== null && --this.pausedChecks <= 0) {
+    else if (isDue && --this.pausedChecks <= 0) {
       this.pausedChecks = retryChecks;
       this.onDue();
     }

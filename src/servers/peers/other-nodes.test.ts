@@ -1,4 +1,4 @@
-// Goal: commands about clients stay correct and bounded when a node hangs or has an older version.
+// Goal: commands about clients stay correct and bounded when a node hangs or is restarting.
 // @module-tag virtual-time
 import { expect, test, vi } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
@@ -95,7 +95,7 @@ test("other nodes: a change does not fail because of a node that restarts", asyn
   expect(await ask(admin, "config set timeout 9")).toBe("+OK\r\n");
 });
 
-test("other nodes: the clients of an older version are reached through their copies", async () => {
+test("other nodes: copies stand in for the clients of a node that declines", async () => {
   const { pair, ask, admin, worker } = await group();
   pair.beforeCall = failing("PEER_BEHIND");
   expect(namesIn(await ask(admin, "client list"))).toEqual(["worker"]);

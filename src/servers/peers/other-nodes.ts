@@ -37,6 +37,7 @@ async function collect<Result>(
   for (const [n, outcome] of (await Promise.allSettled(members.map(ask))).entries()) {
     const { nodeId } = members[n];
     if (outcome.status === "fulfilled") results.set(nodeId, outcome.value);
+    // Only a node that has not finished opening its client ports declines these calls.
     else if (!isStrongroomError(outcome.reason, "PEER_BEHIND"))
       failures.set(nodeId, outcome.reason.message);
   }

@@ -146,14 +146,6 @@ test("renewal: a link that avoids it after a rotation is closed after five minut
   expect([link.lost, accepted.lost]).toEqual([true, true]);
 });
 
-test("renewal: a link to a version without proofs stays as it is", async () => {
-  using due = vi.spyOn(link, "onDue");
-  inputOf(link).proofs = null;
-  vi.advanceTimersByTime(2 * keyAgeMsMax);
-  await echo();
-  expect(due).not.toHaveBeenCalled();
-});
-
 test("renewal: stream ids start again after 2^32, and skip those in use", async () => {
   Reflect.set(link, "lastId", 2 ** 32 - 2);
   for (const text of ["a", "b", "c"])

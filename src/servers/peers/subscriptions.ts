@@ -1,5 +1,5 @@
 // A change: kind u8 (0 channel, 1 pattern, 2 shard channel) | change in subscribers i32 | name.
-// A marker: 3 u8. The receiver sends it back. Version 1.0.0-rc.1 ignores it.
+// A marker: 3 u8. The receiver sends it back.
 /**
  * Tells the other nodes of the group how many subscribers this node has, so that each can answer
  * for the whole group. A stream starts with all counts, and its receiver discards them when it

@@ -30,7 +30,7 @@ export interface Member {
   readonly waits?: boolean;
   /** True while the member is alive but too busy computing to respond. */
   readonly isBusy?: true;
-  /** Absent until the member has opened its store, and in earlier versions. */
+  /** Absent until the member has opened its store. */
   readonly index?: IndexReport | undefined;
 }
 
@@ -97,8 +97,6 @@ export interface ClockBallot {
   readonly votes: readonly (ClockVote & {
     /** True if the node has not renewed its record recently. */
     readonly isSilent: boolean;
-    /** True for a node of 1.0.0-rc.2 or older, which publishes the highest time it has seen. */
-    readonly isUpperBound: boolean;
   })[];
   /** True while a node may be running, but the age of its record is unknown. */
   readonly isIncomplete: boolean;
@@ -286,6 +284,7 @@ export interface ClusterRoot {
    * Joins a group. The node cannot become the leader until it calls `follow`.
    * @param keys - Null for a node without keys. Nodes with keys do not treat it as a member, while
    *   it treats every record as a member, so it must not give any address to a client.
+   * @throws CLUSTER_VERSIONS_MIXED.
    */
   openLog(self: LocalMember, keys: LivenessKeys | null): Promise<ClusterLog>;
   /** Queries the health of the storage servers. Takes at most a few seconds. */

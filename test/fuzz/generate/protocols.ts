@@ -2,6 +2,7 @@
  * Broken input for the two ports of a node: RESP of clients, and the frames of other nodes.
  * @module
  */
+import { protocolVersion } from "../../../src/base/protocol.ts";
 import { keyCalls } from "../../../src/cluster/key-forwarding.ts";
 import { frameTypes } from "../../../src/servers/peers/frames.ts";
 import { encodeAnswered, toFollower } from "../../../src/servers/peers/relay/messages.ts";
@@ -99,7 +100,8 @@ export class Protocols {
       [c.of(keyCalls).name, args],
       [`sqs.${c.of(["list", "accessKeys"])}`, args],
       [c.of(["status", "durable", "applied", "probe-keyring", "constructor"]), null],
-      [c.of(["digest", "proof"]), Number(edge(c))],
+      ["proof", Number(edge(c))],
+      ["digest", { index: Number(edge(c)), range: { number: 0, count: 1 } }],
       ["register-writer", bytes],
       ["position", [position]],
       ["adopt", { closure: "x", position, generation: 1 }],
@@ -178,7 +180,7 @@ export class Protocols {
     const { c } = this;
     const streams = c.list(1 + c.below(3), () => this.stream()).join("");
     if (!c.once(6)) return { kind: "peer", node, after: "greeting", bytes: streams };
-    const greeting = this.json({ version: 2, from: "x", to: `node-${node}` });
+    const greeting = this.json({ version: protocolVersion, from: "x", to: `node-${node}` });
     const bytes = this.frame(frameTypes.greeting, 0, greeting) + streams;
     return { kind: "peer", node, after: c.once(4) ? "nothing" : "tls", bytes };
   }

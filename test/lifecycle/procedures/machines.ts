@@ -15,8 +15,8 @@ import { requireAlarm } from "../checks.ts";
 import { adminOf, type Cluster } from "../cluster.ts";
 import type { Operator } from "../operator.ts";
 
-/** The path of the program of 1.0.0-rc.1 or 1.0.0-rc.2. */
-export function oldRelease(which: "first" | "second"): string {
+/** The path of the program of 1.0.0-rc.1, rc.2 or rc.3. */
+export function oldRelease(which: "first" | "second" | "third"): string {
   const script = join(import.meta.dirname, "../../../scripts/old-release.sh");
   return String(
     execFileSync("sh", [script, which], { stdio: ["ignore", "pipe", "inherit"] }),
@@ -71,37 +71,43 @@ export async function loseEtcd(operator: Operator): Promise<void> {
   await recover(operator);
 }
 
-/** Restarts the running nodes of each group with the current program, the leader last. */
+/** Restarts the running nodes of each group, the leader last. */
 export async function restartInTurn(cluster: Cluster): Promise<void> {
   const restarts = cluster.groups.map(async (group) => {
     const leader = await cluster.leaderOf(group);
     for (const node of [...cluster.runningIn(group).filter((one) => one !== leader), leader]) {
       await cluster.stop(node);
-      node.program = program;
       await cluster.start([node]);
     }
   });
   await Promise.all(restarts);
 }
 
+/** Stops or kills all running nodes, and only then starts them with this program. */
+export async function restartTogether(
+  { cluster, choices }: Operator,
+  next = program,
+  kills = choices.once(2),
+): Promise<void> {
+  const nodes = cluster.running;
+  if (!kills) await Promise.all(nodes.map((node) => cluster.stop(node)));
+  await cluster.kill(nodes);
+  for (const node of nodes) node.program = next;
+  await cluster.start(nodes);
+}
+
 /**
- * At an old feature level, one node first returns to the release of that level, which must cope
+ * At an old feature level, the cluster first returns to the release of that level, which must cope
  * with all that has happened. At the newest level, this is the upgrade to a patch release.
  */
 export async function upgrade(operator: Operator): Promise<void> {
   const { cluster, writer } = operator;
-  const old = await operator.pick();
-  const level = (await adminOf(old).status()).node.featureLevel;
-  // A second machine that stops would take etcd's majority with it.
-  if (cluster.hasOwnEtcd && level <= 2) await cluster.start();
+  const level = (await adminOf(await operator.pick()).status()).node.featureLevel;
   if (level <= 2) {
-    await cluster.stop(old);
-    old.program = oldRelease(level === 1 ? "first" : "second");
-    await cluster.start([old]);
+    await restartTogether(operator, oldRelease(level === 1 ? "first" : "second"));
     await writer.check();
-    await operator.requireRefusal("upgrade", await operator.pick(), /UPGRADE_REFUSED/);
-  }
-  await restartInTurn(cluster);
+    await restartTogether(operator);
+  } else await restartInTurn(cluster);
   await operator.change("upgrade", { needsAll: /UPGRADE_REFUSED/ });
   for (const node of cluster.running)
     await cluster.site.eventually(`${node.name} is at the newest level`, async () => {

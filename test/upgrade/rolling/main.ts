@@ -1,13 +1,13 @@
 /**
- * `npm run test:upgrade`: upgrades databases from the real 1.0.0-rc.1 or rc.2 under load. See
+ * `npm run test:upgrade`: upgrades databases from a real, older release under load. See
  * docs/development/testing.md.
  * @module
  */
 import assert from "node:assert/strict";
 import { randomInt } from "node:crypto";
-import { rmSync } from "node:fs";
-import { Argument, Command, Option } from "commander";
-import { Run } from "./run.ts";
+import { existsSync, rmSync } from "node:fs";
+import { Argument, Command } from "commander";
+import { candidates, Run } from "./run.ts";
 import { scenarios } from "./scenarios.ts";
 
 const names = Object.keys(scenarios);
@@ -19,11 +19,11 @@ const command = new Command("npm run test:upgrade --")
   .addArgument(new Argument("[scenario...]", "run only these").choices(names))
   .option("--seed <n>", "seed of the random commands", Number, randomInt(1_000_000))
   .option("--keys <n>", "load this many more keys, and verify them", Number, 0)
-  .addOption(
-    new Option("--from <release>", "the old version").choices(["rc.1", "rc.2"]).default("rc.1"),
-  )
+  .option("--from <release>", "rc.1, rc.2, rc.3, or a built checkout of a later version", "rc.1")
   .parse();
 const { seed, keys, from } = command.opts<{ seed: number; keys: number; from: string }>();
+if (!candidates.has(from) && !existsSync(`${from}/scripts/program.sh`))
+  command.error("--from must be rc.1, rc.2, rc.3, or the directory of a built checkout");
 const possible = names.filter((name) => name !== "own-etcd" || from !== "rc.1");
 if (command.args.some((name) => !possible.includes(name)))
   command.error("1.0.0-rc.1 has no `cluster init`. Use --from rc.2 with the scenario own-etcd");
@@ -33,7 +33,7 @@ for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
 
 let findings = 0;
 for (const name of command.args.length > 0 ? command.args : possible) {
-  const run = new Run(seed, from === "rc.1" ? "first" : "second", keys);
+  const run = new Run(seed, from, keys);
   process.on("exit", () => void run.close());
   console.log(`${name} with seed ${seed} in ${run.site.directory}`);
   try {

@@ -5,6 +5,7 @@
  */
 
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { thisBuild } from "../../../src/base/feature-level.ts";
 import { structureIn } from "../../../src/node/testing/structure.ts";
 import { Choices } from "../../differential/random.ts";
@@ -12,7 +13,7 @@ import { noBallast } from "../../lifecycle/ballast.ts";
 import { filesWithPlaintext } from "../../lifecycle/checks.ts";
 import { adminOf, Cluster, type Node } from "../../lifecycle/cluster.ts";
 import { Operator } from "../../lifecycle/operator.ts";
-import { oldRelease } from "../../lifecycle/procedures/machines.ts";
+import { oldRelease, restartTogether } from "../../lifecycle/procedures/machines.ts";
 import { initCluster } from "../../lifecycle/procedures/own-etcd.ts";
 import { marker, Site } from "../../lifecycle/site.ts";
 import { passMsOf } from "../../lifecycle/walk.ts";
@@ -25,6 +26,16 @@ import { failureTimeoutMs, keyIn, randomUser, Traffic } from "./traffic.ts";
 
 export type Version = "old" | "new";
 
+/** The releases that cannot share a cluster with this version. */
+export const candidates = new Map<string, Parameters<typeof oldRelease>[0]>([
+  ["rc.1", "first"],
+  ["rc.2", "second"],
+  ["rc.3", "third"],
+]);
+
+const programIn = (checkout: string): string =>
+  String(execFileSync("sh", [`${checkout}/scripts/program.sh`])).trim();
+
 const expiryMs = Date.now() + 86_400_000;
 const healthPort = 11390;
 const appUser = ["app", "on", `~${marker}:*`, "+@all", "-@dangerous"];
@@ -35,12 +46,15 @@ export class Run {
   readonly operator: Operator;
   readonly traffic: Traffic;
   /** The feature level that all nodes must have. */
-  level: number;
+  level = 0;
+  /** True if the nodes can be upgraded one at a time. */
+  readonly isRolling: boolean;
   readonly programs: Readonly<Record<Version, string>>;
 
-  constructor(seed: number, release: "first" | "second", keys: number) {
-    this.level = release === "first" ? 1 : 2;
-    this.programs = { old: oldRelease(release), new: program };
+  constructor(seed: number, from: string, keys: number) {
+    const release = candidates.get(from);
+    this.isRolling = release === undefined;
+    this.programs = { old: release ? oldRelease(release) : programIn(from), new: program };
     const { cluster } = this;
     const size = { ...noBallast, keys };
     this.site.passMs = passMsOf(size);
@@ -64,6 +78,7 @@ export class Run {
     if (cluster.hasOwnEtcd) await initCluster(this.operator, nodes[0]);
     else if (!cluster.isSingleNode) await cluster.etcd.create();
     await cluster.start(nodes);
+    this.level = (await adminOf(nodes[0]).status()).node.featureLevel;
     for (const group of cluster.groups) {
       const leader = await cluster.leaderOf(group);
       for (const user of [appUser, writeOnlyUser, randomUser])
@@ -84,7 +99,11 @@ export class Run {
       });
   }
 
-  runsFirstRelease(node: Node): boolean {
+  get isAtNewestLevel(): boolean {
+    return this.level === thisBuild.levelMax;
+  }
+
+  private runsFirstRelease(node: Node): boolean {
     return this.level === 1 && node.program === this.programs.old;
   }
 
@@ -110,14 +129,15 @@ export class Run {
       );
   }
 
-  async installEverywhere(version: Version): Promise<void> {
-    const { cluster } = this;
+  /** @param kills - Ends the processes with SIGKILL if they all have to stop. */
+  async installEverywhere(version: Version, kills = false): Promise<void> {
+    const { cluster, operator, traffic } = this;
+    if (!this.isRolling)
+      return traffic.duringOutage(() => restartTogether(operator, this.programs[version], kills));
     for (const group of cluster.groups) {
       const leader = await cluster.leaderOf(group);
       const followers = cluster.runningIn(group).filter((node) => node !== leader);
       for (const node of followers) await this.install(version, node);
-      // As the guide says, the old version may not take over promptly by itself.
-      if (version === "old" && followers.length > 0) await this.lead(version, group);
       await this.install(version, leader);
     }
   }
@@ -135,6 +155,7 @@ export class Run {
   /** Step 4 of the guide. */
   async raise(): Promise<void> {
     const { operator } = this;
+    if (this.isAtNewestLevel) return void (await operator.run("upgrade"));
     const before = await this.health();
     assert.match(before, /level \d lacks .*hide their structure.*strongroom upgrade/);
     assert.match(before, /visible-structure/);

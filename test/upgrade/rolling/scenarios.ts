@@ -28,7 +28,7 @@ async function mixVersions(run: Run): Promise<void> {
         await operator.run("cluster move --from 1 --to 0 --count 1500 --force");
       const at = await cluster.leaderOf(0);
       await run.health(at);
-      await operator.requireRefusal("upgrade", at, /UPGRADE_REFUSED/);
+      if (!run.isAtNewestLevel) await operator.requireRefusal("upgrade", at, /UPGRADE_REFUSED/);
     });
 }
 
@@ -41,14 +41,39 @@ async function copyAcrossVersions(run: Run, version: Version): Promise<void> {
   // Without the beginning of the log, the node cannot replay it instead.
   const { log } = (await adminOf(at).status()).keyring.active;
   await rotate(operator, "log");
-  // 1.0.0-rc.1 waits only a second for the followers to flush, and then asks for another attempt.
-  const notYet = run.runsFirstRelease(at) ? /KEY_IN_USE|CLEARING_INCOMPLETE/ : /KEY_IN_USE/;
-  await operator.run(`keys retire ${log} --yes --group 0`, { notYet });
+  await operator.run(`keys retire ${log} --yes --group 0`, { notYet: /KEY_IN_USE/ });
   await run.restart(node, async () => {
     for (const path of [node.dataDir, node.stateDir]) rmSync(path, { recursive: true });
     node.program = run.programs[version];
   });
   await operator.run(`cluster remove ${id}`, { at });
+}
+
+/** One node starts with the other version. The rest keep serving, and its data stays usable. */
+async function refuseMixing(run: Run, version: Version): Promise<void> {
+  const { cluster, operator, site } = run;
+  const node = await operator.pick(0);
+  const { program } = node;
+  await run.restart(node, async () => {
+    node.program = run.programs[version];
+    if (version === "new" && !cluster.hasOwnEtcd) {
+      const serving = operator.run(`serve --config ${node.config}`, { at: node });
+      await assert.rejects(serving, /CLUSTER_VERSIONS_MIXED/);
+    } else {
+      // An old node keeps waiting, and a supervisor keeps its etcd member running.
+      const leader = await cluster.leaderOf(0);
+      cluster.launch(node);
+      await site.eventually("the refusal is logged", async () => {
+        if (version === "old") assert.match(site.logOf(node.name), /cannot run in one cluster/);
+        assert.match(
+          site.logOf((version === "old" ? leader : node).name),
+          /CLUSTER_VERSIONS_MIXED/,
+        );
+      });
+      await cluster.kill([node]);
+    }
+    node.program = program;
+  });
 }
 
 /** The refusal must leave the data directory usable. */
@@ -70,33 +95,38 @@ async function upgrade(run: Run, groups: readonly number[]): Promise<void> {
     ? [cluster.add(0)]
     : groups.flatMap((group) => cluster.addMissing(group));
   await run.step("create with the old version", () => run.create(nodes));
-  if (!cluster.isSingleNode) await mixVersions(run);
+  const mixes = !cluster.isSingleNode && run.isRolling;
+  const refuses = !cluster.isSingleNode && !run.isRolling;
+  if (mixes) await mixVersions(run);
+  if (refuses) await run.step("a new node is refused", () => refuseMixing(run, "new"));
   await run.step("install the new version", async () => {
     await run.installEverywhere("new");
     await rotate(operator, "storage");
   });
-  if (!cluster.isSingleNode)
+  if (refuses) await run.step("an old node is refused", () => refuseMixing(run, "old"));
+  if (mixes)
     await run.step("an old node copies from new ones", () => copyAcrossVersions(run, "old"));
   await run.step("go back to the old version", async () => {
     await run.installEverywhere("old");
     await operator.run("verify");
   });
-  if (!cluster.isSingleNode)
+  if (mixes)
     await run.step("a new node copies from old ones", () => copyAcrossVersions(run, "new"));
-  await run.step("install the new version again", () => run.installEverywhere("new"));
+  await run.step("install the new version again", () => run.installEverywhere("new", true));
   const before = await noteMoment(run);
   await run.step("raise the feature level", () => run.raise());
   const after = await noteMoment(run);
-  await run.step("the old version no longer starts", () => refuseDowngrade(run));
+  if (after.level > before.level)
+    await run.step("the old version no longer starts", () => refuseDowngrade(run));
   await keepBackup(run);
   for (const node of nodes) assert.deepEqual(run.structureAt(node), []);
   await restore(run, after, "new");
   await restore(run, before, "new");
   await restore(run, before, "old");
-  // The same check must fail at the old level.
+  // The same check must fail below level 3.
   const [restored] = cluster.running;
   await cluster.stop(restored);
-  assert.equal(run.structureAt(restored).length, 4);
+  assert.equal(run.structureAt(restored).length, before.level < 3 ? 4 : 0);
 }
 
 /** The cluster is formed at the old level, from the files that the old version has left. */

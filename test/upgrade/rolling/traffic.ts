@@ -84,6 +84,16 @@ export class Traffic {
     this.loops.push(this.keepAppending(node));
   }
 
+  /** All clients may fail during the work, but none may lose an acknowledged write. */
+  async duringOutage(work: () => Promise<void>): Promise<void> {
+    const nodes = this.cluster.running;
+    for (const node of nodes) this.restarts.set(node, (this.restarts.get(node) ?? 0) + 1);
+    await work();
+    await this.stop();
+    this.longestMs = 0;
+    this.start();
+  }
+
   /** With several groups, a follower redirects its clients instead of relaying their commands. */
   private get followsLeaders(): boolean {
     return this.cluster.groups.length > 1;

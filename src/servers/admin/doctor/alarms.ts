@@ -99,6 +99,10 @@ const eventAlarms: Readonly<Record<string, readonly [Area, ...Row]>> = {
     ...(["service", false, "a member of etcd has returned a corrupted log entry"] as const),
     `check the disks of etcd, and ${seeGuide}`,
   ],
+  "mixed-versions": [
+    ...(["service", false, "a node of the cluster has run an incompatible version"] as const),
+    "find its name in this node's log, and see docs/operations/upgrade.md",
+  ],
   "position-unrecorded": [
     "service",
     false,

@@ -229,9 +229,10 @@ export class EtcdGroups implements ClusterGroups {
       const keys = trusted.livenessKeysOf(group);
       if (keys === null) this.views.delete(group);
       else if (!this.views.has(group)) {
-        const delayMs = group === this.own ? 0 : copyDelayMs;
-        const silence = { delayMs, runningMs: this.runningTime.read };
-        const view = new GroupView(this.options.clock, { incarnation: "" }, keys, silence);
+        const isOtherGroup = group !== this.own;
+        const delayMs = isOtherGroup ? copyDelayMs : 0;
+        const options = { isOtherGroup, delayMs, runningMs: this.runningTime.read };
+        const view = new GroupView(this.options.clock, { incarnation: "" }, keys, options);
         this.views.set(group, view);
         void this.refresh();
       }

@@ -23,6 +23,7 @@ import { transactWithRetries } from "./client/retry.ts";
 import { GroupKeys } from "./format/keys.ts";
 import { type EtcdLogLimits, etcdLogDefaults } from "./format/limits.ts";
 import type { BusySigner } from "./group/busy-sign.ts";
+import type { Admission } from "./group/protocol-guard.ts";
 import { EtcdLog } from "./log.ts";
 import { EtcdRecovery } from "./recovery.ts";
 
@@ -53,6 +54,7 @@ export class EtcdRoot implements ClusterRoot {
   private readonly limits: EtcdLogLimits;
   private readonly keys: GroupKeys;
   private readonly channel: EtcdChannel;
+  private readonly admission: Admission = { state: "starting" };
 
   constructor(options: EtcdRootOptions) {
     this.options = options;
@@ -135,10 +137,10 @@ export class EtcdRoot implements ClusterRoot {
   }
 
   async openLog(self: LocalMember, livenessKeys: LivenessKeys | null): Promise<EtcdLog> {
-    const { options, keys, limits } = this;
+    const { options, keys, limits, admission } = this;
     const durable =
       options.durable ?? (() => Promise.reject(new StrongroomError("PEER_UNREACHABLE")));
-    const log = new EtcdLog({ ...options, limits, durable, livenessKeys }, keys, self);
+    const log = new EtcdLog({ ...options, limits, durable, livenessKeys, admission }, keys, self);
     await log.open();
     return log;
   }

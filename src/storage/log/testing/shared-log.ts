@@ -430,7 +430,7 @@ export class SharedLog implements ClusterLog {
     const votes = [...this.group.members].flatMap(({ time, local }) =>
       time === null || local.nodeId === this.local.nodeId
         ? []
-        : [{ ...time.vote(), isSilent: false, isUpperBound: false }],
+        : [{ ...time.vote(), isSilent: false }],
     );
     return { votes, isIncomplete: false, delayMs: 0, reachedMs: 0 };
   }

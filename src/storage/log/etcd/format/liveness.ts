@@ -6,10 +6,13 @@
  * and its numbers are clamped. See docs/formats/etcd.md.
  * @module
  */
+import { protocolVersion } from "../../../../base/protocol.ts";
 import type { ClockVote, IndexReport, LivenessKeys, LocalMember } from "../../cluster-log.ts";
 import { etcdLogDefaults } from "./limits.ts";
 
 export interface LivenessRecord extends LocalMember {
+  /** See `protocolVersion`, which is written by default. Absent up to 1.0.0-rc.3. */
+  readonly protocol?: number | undefined;
   /** How long after a renewal the process may serve reads without asking etcd. */
   readonly validMs: number;
   /**
@@ -17,7 +20,7 @@ export interface LivenessRecord extends LocalMember {
    * milliseconds since 1970. Up to 1.0.0-rc.2, it is also at least the wall clock.
    */
   readonly clockMs: number;
-  /** Absent up to 1.0.0-rc.2. */
+  /** Absent in a record that 1.0.0-rc.1 or rc.2 has left in etcd. */
   readonly vote?: ClockVote | undefined;
   readonly index?: IndexReport | undefined;
 }
@@ -47,7 +50,7 @@ export function encodeLiveness(
   liveness: LivenessRecord,
   keys: LivenessKeys | null,
 ): Buffer {
-  const text = JSON.stringify(liveness);
+  const text = JSON.stringify({ protocol: protocolVersion, ...liveness });
   if (keys === null) return Buffer.from(text);
   const fields = text.slice(0, -1);
   const { keyId, tag } = keys.sign(signedText(key, Buffer.from(fields)));

@@ -24,7 +24,8 @@ interface HeartbeatDeps {
   readonly validMs: number;
 }
 
-const incarnationBytes = 16;
+export const newIncarnation = (random: Random): string => random.public(16).toString("hex");
+
 /**
  * A clock that is ahead of the wall clock runs at this speed until the wall clock has caught up.
  * Otherwise each new leader would be further ahead.
@@ -180,7 +181,7 @@ export class Heartbeat {
     this.createRevision = 0;
     this.revision = 0;
     this.sent = never;
-    this.incarnation = this.deps.random.public(incarnationBytes).toString("hex");
+    this.incarnation = newIncarnation(this.deps.random);
   }
 
   /**

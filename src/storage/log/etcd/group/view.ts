@@ -5,9 +5,11 @@
  * member. Takeovers consider all liveness records, so that they never have to wait for a peer key.
  * @module
  */
+
 import type { LogIndex } from "../../../../base/brand.ts";
 import { StrongroomError } from "../../../../base/errors.ts";
 import type { Clock } from "../../../../base/ports.ts";
+import { protocolVersion } from "../../../../base/protocol.ts";
 import type { ClockBallot, ClockVote, LivenessKeys, Member } from "../../cluster-log.ts";
 import type { KeyValue } from "../client/responses.ts";
 import { nameIn, waitsMark } from "../format/keys.ts";
@@ -26,6 +28,11 @@ interface SeenLiveness extends LivenessRecord {
   readonly isMember: boolean;
   /** `seenMs` of its last value with a valid MAC, or else of its first value. */
   readonly provedMs: number;
+  /** True if it is authentic, but its process has another protocol version. */
+  readonly isIncompatible: boolean;
+  /** The number of changes that this node has seen. */
+  readonly renewals: number;
+  readonly value: Buffer;
 }
 
 /** A liveness record is considered silent after this multiple of the lease duration. */
@@ -41,11 +48,11 @@ const voteKeptMs = 3_600_000;
  */
 const rotationMs = 3000;
 
-interface SeenVote extends ClockVote, Pick<SeenLiveness, "seenMs" | "validMs" | "peerAddress"> {
-  readonly isUpperBound: boolean;
-}
+type SeenVote = ClockVote & Pick<SeenLiveness, "seenMs" | "validMs" | "peerAddress">;
 
-interface SilenceOptions {
+interface ViewOptions {
+  /** The nodes of another group are members whatever their version, for redirecting clients. */
+  readonly isOtherGroup?: boolean;
   /** How much later than the original a copy of a record may change. */
   readonly delayMs?: number;
   /** The clock that decides whether a member is alive; see `RunningTime`. Default: monotonic. */
@@ -76,10 +83,13 @@ export class GroupView {
   /** See `ClusterLog.continueClock`. */
   appliedTimeMs = (): number => 0;
   groupTimeMs = (): number => Infinity;
+  /** Called when a process with another protocol version turns out to be running. */
+  onIncompatible = (): void => {};
+  readonly runningMs: () => number;
   private readonly keys: LivenessKeys | null;
   private readonly clock: Clock;
   private readonly delayMs: number;
-  private readonly runningMs: () => number;
+  private readonly isOtherGroup: boolean;
   private readonly self: { readonly incarnation: string };
 
   /** @param keys - If null, every readable liveness record counts as a member. */
@@ -87,8 +97,9 @@ export class GroupView {
     clock: Clock,
     self: { readonly incarnation: string },
     keys: LivenessKeys | null,
-    { delayMs = 0, runningMs = () => clock.monotonicMs() }: SilenceOptions = {},
+    { delayMs = 0, runningMs = () => clock.monotonicMs(), isOtherGroup = false }: ViewOptions = {},
   ) {
+    this.isOtherGroup = isOtherGroup;
     this.runningMs = runningMs;
     this.delayMs = delayMs;
     this.keys = keys;
@@ -149,17 +160,33 @@ export class GroupView {
     const mayRotate = seenMs - provedMs < rotationMs + (before ?? record).validMs;
     const stays = !isProved && mayRotate && before?.isMember === true;
     const signRevision = isKnown ? before.signRevision : modRevision;
-    const revisions = { createRevision, modRevision, signRevision };
-    const seen = { ...revisions, seenMs, heardMs, provedMs, isMember: isProved || stays };
+    const renewals = before === undefined ? 0 : before.renewals + Number(!isKnown);
+    const revisions = { createRevision, modRevision, signRevision, renewals };
+    const isIncompatible = stays
+      ? before.isIncompatible
+      : verdict === "valid" && record.protocol !== protocolVersion;
+    const standing = { isMember: isProved || stays, isIncompatible };
+    const seen = {
+      ...revisions,
+      ...standing,
+      seenMs,
+      heardMs,
+      provedMs,
+      value: Buffer.from(value),
+    };
     // Nothing that a client or an operator sees comes from a value without a valid MAC.
     this.livenessRecords.set(incarnation, { ...(stays ? before : record), ...seen });
     if (verdict === "unsigned" || (!isProved && !mayRotate))
       keys?.report(new StrongroomError("CLUSTER_LIFE_REFUSED", `liveness record ${incarnation}`));
     this.noteClock(incarnation, record, isProved);
     const isRecent = !isKnown && (isEvent || before !== undefined);
-    if (isProved) this.noteVote(incarnation, record, isRecent);
+    if (isProved && !isIncompatible) this.noteVote(incarnation, record, isRecent);
     if (isProved && incarnation === this.named.incarnation)
       this.noteLeader(incarnation, { ...record, seenMs });
+    // The copy of a killed process's record can still change once.
+    if (!isProved || !isIncompatible || (!isEvent && renewals < 2)) return;
+    keys?.report(mixedVersions([record]));
+    this.onIncompatible();
   }
 
   /**
@@ -189,8 +216,9 @@ export class GroupView {
    */
   private noteVote(incarnation: string, record: LivenessRecord, isRecent: boolean): void {
     const { nodeId, peerAddress, validMs, vote } = record;
+    if (vote === undefined) return;
     const ownMs = this.clock.nowMs();
-    const wallMs = vote?.wallMs ?? record.clockMs;
+    const { wallMs } = vote;
     // A machine whose data directory was emptied has a new node id, but still only one clock.
     for (const [id, other] of this.votes)
       if (id !== nodeId && peerAddress !== "" && other.peerAddress === peerAddress)
@@ -200,7 +228,7 @@ export class GroupView {
       return;
     }
     if (!isRecent && (this.votes.has(nodeId) || Math.abs(wallMs - ownMs) > validMs)) return;
-    const seen = { seenMs: this.clock.monotonicMs(), validMs, isUpperBound: vote === undefined };
+    const seen = { seenMs: this.clock.monotonicMs(), validMs };
     this.votes.set(nodeId, { ...vote, wallMs: isRecent ? wallMs : ownMs, peerAddress, ...seen });
   }
 
@@ -217,8 +245,12 @@ export class GroupView {
       isSilent: isSilent(seenMs, validMs),
     }));
     const isIncomplete = [...this.livenessRecords.values()].some(
-      ({ isMember, nodeId, provedMs, validMs }) =>
-        isMember && nodeId !== ownId && !this.votes.has(nodeId) && !isSilent(provedMs, validMs),
+      ({ isMember, isIncompatible, nodeId, provedMs, validMs }) =>
+        isMember &&
+        !isIncompatible &&
+        nodeId !== ownId &&
+        !this.votes.has(nodeId) &&
+        !isSilent(provedMs, validMs),
     );
     return { votes, isIncomplete, delayMs: this.echoDelayMs, reachedMs: this.provenClockMs };
   }
@@ -266,6 +298,7 @@ export class GroupView {
   member(incarnation: string): Member | null {
     const liveness = this.livenessRecords.get(incarnation);
     if (liveness?.isMember !== true) return null;
+    if (liveness.isIncompatible && !this.isOtherGroup) return null;
     const { nodeId, peerAddress, clientAddress, tlsPort, sentinelPort } = liveness;
     const held = this.synced.get(incarnation) ?? 0;
     const synced = Math.max(0, held) as LogIndex;
@@ -287,6 +320,15 @@ export class GroupView {
       (incarnation) => this.member(incarnation) ?? [],
     );
   }
+}
+
+/** @param records - Authentic records of another protocol version. */
+export function mixedVersions(records: readonly LivenessRecord[]): StrongroomError {
+  const nodes = records.map(({ nodeId, peerAddress, protocol }) => {
+    const version = protocol === undefined ? "1.0.0-rc.3 or earlier" : `protocol ${protocol}`;
+    return `node ${nodeId} at ${peerAddress} runs ${version}`;
+  });
+  return new StrongroomError("CLUSTER_VERSIONS_MIXED", nodes.join(", "));
 }
 
 function leaderIn(entry: KeyValue | undefined): { incarnation: string; revision: number } {

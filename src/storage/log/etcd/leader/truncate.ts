@@ -65,7 +65,7 @@ export class Truncator {
     const { view, heartbeat, self } = this.deps;
     const newest = new Map<string, { createRevision: number; synced: number }>();
     for (const [incarnation, liveness] of view.livenessRecords) {
-      if (!liveness.isMember) continue;
+      if (!liveness.isMember || liveness.isIncompatible) continue;
       const other = newest.get(liveness.nodeId);
       if (other !== undefined && other.createRevision > liveness.createRevision) continue;
       const synced = view.isAlive(liveness) ? (view.synced.get(incarnation) ?? 0) : -1;
