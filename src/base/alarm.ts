@@ -36,6 +36,7 @@ export const alarmMessages = {
   "erasure-late": "erasure is behind schedule and may miss --erase-within",
   "etcd-refuses": "etcd refuses requests that this node needs; see docs/operations/etcd.md",
   "flush-failed": "changes could not be flushed to the store; they are safe in the log",
+  "group-setup-waits": "this new group cannot copy the cluster's users yet, and admits no clients",
   "founding-waits": "etcd has no database for this node; the node is waiting",
   halted: "the node stopped applying the log",
   "history-forked":

@@ -122,10 +122,11 @@ export async function listen(
   logger: Logger,
   audit: Audit,
 ): Promise<Listening> {
-  if (node.cluster?.leads !== false) await shareSettings(node, settings, logger);
   const options = redisSettings(settings);
   if (!node.engine.users.isKnown) await node.engine.userBarrier.pass("brief");
   await beginJoining(node, settings, options);
+  if (node.cluster?.leads !== false && !node.engine.users.isJoining)
+    await shareSettings(node, settings, logger);
   await loadUsers(node, settings, options.aclFile, { logger, audit });
   const cluster =
     peers === null || node.cluster === null ? null : new ClusterConnections(peers, node.cluster);

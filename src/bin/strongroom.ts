@@ -211,10 +211,14 @@ async function openServed(
   peers = cluster.network;
   hooks.reloads(cluster.prepareTls);
   const etcdBytes = supervised === null ? 0 : etcdBytesFor(memoryBytes(context.disk));
-  const node = await openNode(nodeOptions(settings), { ...deps, cluster, etcdBytes });
+  const member = { ...cluster, isConfigured: () => isConfigured };
+  const node = await openNode(nodeOptions(settings), { ...deps, cluster: member, etcdBytes });
   await supervised?.opened(node);
   return node;
 }
+
+/** See `ClusterParts.isConfigured`. */
+let isConfigured = false;
 
 /** Set if this node is part of a cluster that runs its own etcd. */
 let supervised: Supervised | null = null;
@@ -241,6 +245,7 @@ const parts: Parts<StrongroomNode & ServedNode> = {
   listen: async (node, settings, onCertificate, logger, audit) => {
     const { listen } = await import("./listen.ts");
     const listening = await listen(peers, node, settings, onCertificate, logger, audit);
+    isConfigured = true;
     if (isService(process.env))
       notifyReady().catch(() => logger.error("systemd-notify failed, so systemd keeps waiting"));
     // The log's writer threads exist by now.

@@ -34,6 +34,7 @@ const readCall = definePeerCall(
     state.requireLeader();
     // A deposed leader could still have a user who has been deleted.
     await log.barrier();
+    engine.slots.requireSetup();
     return [...engine.users.storedRules];
   },
 );
@@ -113,7 +114,6 @@ export async function syncUsers(
   for (const { group } of all.filter((one) => one.group !== source)) {
     try {
       const present = await peers.atGroup(group, readCall);
-      // A new group has no users, and is easily named as the source by mistake.
       if (!isDryRun && admitsAnyone(wanted) && !admitsAnyone(present))
         throw new StrongroomError("USERS_SOURCE_OPEN", `from group ${source} to group ${group}`);
       const found = differencesOf(group, present, wanted);

@@ -16,7 +16,7 @@ import { closeAll, inStep, leaderOf, recover, TestCluster } from "./testing/node
 
 const groups: ClusterGroups = {
   directory: null,
-  own: 1,
+  own: 0,
   firstSlots: "0-99",
   foundingProblem: null,
   trust: () => {},
@@ -51,7 +51,7 @@ test("groups: a group that began alone keeps all slots after a recovery", async 
   await alone.run("set", "foo", "v");
   await alone.node.close();
   cluster.group.lose(0);
-  cluster.groups = { ...groups, own: 0 };
+  cluster.groups = groups;
   const again = await cluster.start("a");
   await recover(again, { nodes: 1 });
   await leaderOf([again]);
@@ -93,7 +93,7 @@ test("groups: the last serving node of a group cannot be removed", async () => {
   await nodes[0].node.cluster?.remove("a");
 });
 
-test("groups: copying the users of a new group does not remove the password", async () => {
+test("groups: copying the users of an open group does not remove the password", async () => {
   const { nodes } = await new TestGroups().open();
   onTestFinished(() => closeAll(nodes));
   const [{ cluster, engine }, added] = nodes.map(({ node }) => node);

@@ -16,6 +16,7 @@ import type { Replica } from "../replica/replica.ts";
 import { listChanges, readGroupList } from "../state/keyspace/slots/group-list.ts";
 import type { ClusterLog, ClusterRoot } from "../storage/log/cluster-log.ts";
 import { addEntryRepairJob } from "./entry-repair.ts";
+import { addSetupJob } from "./group-setup.ts";
 import { addUsersCheck } from "./group-users.ts";
 import { Introductions } from "./introductions.ts";
 import { checkMs, KeyringPublisher } from "./keyring.ts";
@@ -264,6 +265,7 @@ export class Membership implements ClusterRole {
       await groups.refresh();
     };
     await withTimeout(scheduler, meetingMsMax, meet());
+    addSetupJob(this.replica, groups);
   }
 
   /** True if the replicated list of groups is up to date, and can be read now. */

@@ -56,7 +56,8 @@ export async function joinKeyring(
   const isEarly = found === null || document.appliedIndex === 0;
   // etcd could replay the first document, but a join token proves that the group existed before.
   const isFounder = isEarly && document.generation <= firstGeneration && known.cluster === null;
-  if (!isFounder) markJoining(deps.disk, options.dataDir);
+  // The founders of any other group join the users of an existing cluster.
+  if (!isFounder || root.place.group > 0) markJoining(deps.disk, options.dataDir);
   return withoutEpochs(document, nodeId);
 }
 

@@ -5,6 +5,7 @@
  */
 
 import { probeKeyringCall } from "../cluster/doctor/examination.ts";
+import { setupCall } from "../cluster/group-setup.ts";
 import { groupUserCalls } from "../cluster/group-users.ts";
 import { keyCalls } from "../cluster/key-forwarding.ts";
 import { callBackCall } from "../cluster/machines/machines.ts";
@@ -39,6 +40,7 @@ const replicaCalls = [
   probePortsCall,
   rolloverCall,
   verifyStoreCall,
+  setupCall,
   ...memberFileCalls,
   ...groupUserCalls,
   ...gateCalls,

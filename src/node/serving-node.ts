@@ -7,7 +7,8 @@
 import type { AuditKeys } from "../audit/run.ts";
 import type { BackupSource } from "../backup/read/source.ts";
 import { StrongroomError } from "../base/errors.ts";
-import { type RetryPolicy, retry } from "../base/retry.ts";
+import { type RetryPolicy, retry, stoppable } from "../base/retry.ts";
+import { waitUntil } from "../base/wait-until.ts";
 import { forwardedKeyOperations } from "../cluster/key-forwarding.ts";
 import type { Membership } from "../cluster/membership.ts";
 import type { BasePlace } from "../formats/backup/content.ts";
@@ -40,7 +41,7 @@ export interface StrongroomNode {
   readonly cluster: ClusterMembership | null;
   /**
    * Resolves once a member that had to wait at startup has joined, and immediately for any other
-   * node.
+   * node. A member of a new group also waits until that has the cluster's users.
    * @throws the reason why the cluster refuses the node; NODE_STOPPING.
    */
   readonly joined: Promise<void>;
@@ -99,6 +100,7 @@ interface ServingMember {
 
 /** Delay after a failed attempt to rejoin the cluster. */
 const retryMs = 1000;
+const setupPollMs = 10;
 const lockTickMs = 100;
 
 export class ServingNode implements StrongroomNode {
@@ -149,8 +151,19 @@ export class ServingNode implements StrongroomNode {
       void completeLater(group, complete).then((done) => {
         if (done) this.serve(group, null);
       });
-    if (member !== null) member.opening.onGroup = (next) => this.use(next);
+    if (member !== null) {
+      member.opening.onGroup = (next) => this.use(next);
+      this.joined = this.joined.then(() => this.untilSetUp());
+      // The node may be closed before anyone waits for this.
+      this.joined.catch(() => {});
+    }
     this.lockTimer = this.watchKeks();
+  }
+
+  /** The replica may be replaced in the meantime. @throws NODE_STOPPING. */
+  private async untilSetUp(): Promise<void> {
+    const scheduler = stoppable(this.node.scheduler, this.node.stopping);
+    await waitUntil({ scheduler }, { pollMs: setupPollMs }, () => !this.engine.slots.awaitsSetup);
   }
 
   /** A waiting or halted node still holds its keys, so this timer is separate from the group's. */

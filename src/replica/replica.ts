@@ -420,6 +420,7 @@ export class Replica implements ReplicaParts {
       initialSlots: {
         first: this.node.cluster?.groups?.firstSlots ?? null,
         givenUp: this.node.keeper.document.givenUpSlots,
+        group: this.node.cluster?.groups?.own ?? 0,
       },
       identity: {
         configured: this.node.options.clusterEnabled,

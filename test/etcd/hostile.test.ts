@@ -98,8 +98,9 @@ test("hostile etcd: after a migration, the unencrypted document and key are usel
 });
 
 test("hostile etcd: a node refuses to start in the group of another database", async () => {
-  await (await cluster.open("a")).node.close();
+  const first = await cluster.open("a");
   await cluster.open("b", { group: 1 });
+  await first.node.close();
   await expect(cluster.open("a", { group: 1 })).rejects.toThrow(/RECOVERY_OTHER_DATABASE/);
   expect(await cluster.get("1/lost")).toBeUndefined();
 });

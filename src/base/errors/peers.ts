@@ -467,6 +467,14 @@ export const peerErrors = {
     kept: "every group that requires a login has kept its users",
     todo: "check --from; if you do want no password, first remove it in each group yourself",
   },
+  GROUP_SETUP_PENDING: {
+    retryable: true,
+    what: "a new group has not copied the cluster's users, functions and settings yet",
+    kept: "its nodes admit no clients and keep trying, and the other groups are unchanged",
+    todo:
+      "make sure that a group with slots is running, which in a new cluster must be group 0; " +
+      "check that both groups have the same directory and KEK, and reach each other's peer ports",
+  },
   JOIN_GROUP_OPEN: {
     retryable: false,
     what: "this new node requires a password, but the group that it has joined does not",

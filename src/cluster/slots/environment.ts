@@ -1,12 +1,12 @@
 /**
  * The group state that affects how keys behave but does not migrate with them: users, functions and
- * settings. Hazard: in a group where these differ, clients would lose or gain access, so a
- * migration compares this state first.
+ * settings. Hazard: in a group where these differ, clients would lose or gain access, so a new
+ * group copies this state, and a migration compares it first.
  * @module
  */
-import { call } from "../../replica/api/call.ts";
+import { type CallOptions, call, unlessError } from "../../replica/api/call.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { parameterRows } from "../../state/acl/directory.ts";
+import { isInheritedRow, parameterRows } from "../../state/acl/directory.ts";
 import { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
 import { commandNamed, withoutContainer } from "../../state/commands/table.ts";
@@ -14,24 +14,43 @@ import { commandNamed, withoutContainer } from "../../state/commands/table.ts";
 export const usersPart = "ACL users";
 const parts = [usersPart, "functions", "settings"] as const;
 
-/** The source code of each library. */
-async function libraries({ engine }: Replica): Promise<string[]> {
-  const args = Args.of("list", "withcode");
-  const spec = withoutContainer(commandNamed("function") as CommandSpec, args);
-  const found = await call(engine, spec, 0, args);
-  if (found instanceof Error) throw found;
-  return (found as Buffer[][]).map((fields) => (fields.at(-1) as Buffer).toString("latin1"));
+type Pairs = readonly (readonly [name: string, value: string])[];
+
+/** All text has one character per byte. */
+export interface Environment {
+  /** The users, and the rows beside them that `isInheritedRow` selects. */
+  readonly rows: Pairs;
+  /** The source code of each library, sorted. */
+  readonly libraries: readonly string[];
+  /** See `SharedSettings`. */
+  readonly limits: Pairs;
 }
 
-/** A digest of each part. @throws NODE_NOT_LEADER. */
+/** Runs FUNCTION with these arguments. @throws CommandError, NODE_NOT_LEADER. */
+export async function functionCommand({ engine }: Replica, words: string[], options?: CallOptions) {
+  const args = Args.from(words.map((word) => Buffer.from(word, "latin1")));
+  const spec = withoutContainer(commandNamed("function") as CommandSpec, args);
+  return unlessError(await call(engine, spec, 0, args, options));
+}
+
+/** It includes every change that was acknowledged before the call. @throws NODE_NOT_LEADER. */
+export async function readEnvironment(replica: Replica): Promise<Environment> {
+  const { sharedSettings } = replica.engine;
+  const listed = (await functionCommand(replica, ["list", "withcode"])) as Buffer[][];
+  return {
+    rows: [...replica.databases.users.all].filter(([name]) => isInheritedRow(name)),
+    libraries: listed.map((fields) => (fields.at(-1) as Buffer).toString("latin1")).sort(),
+    limits: sharedSettings.names.map((name) => [name, sharedSettings.get(name)]),
+  };
+}
+
+/** A digest of each part. @throws NODE_NOT_LEADER, GROUP_SETUP_PENDING. */
 export async function environmentOf(replica: Replica): Promise<string[]> {
-  const { engine, databases, node } = replica;
-  const functions = await libraries(replica);
-  const rows = [...databases.users.all];
-  const users = [...engine.users.storedRules];
-  const limits = engine.sharedSettings.names.map((name) => engine.sharedSettings.get(name));
-  const settings = [limits, ...rows.filter(([name]) => name.startsWith(parameterRows))];
-  return [users, functions, settings].map((items) => {
+  const { engine, node } = replica;
+  const { rows, libraries, limits } = await readEnvironment(replica);
+  engine.slots.requireSetup();
+  const settings = [...limits, ...rows.filter(([name]) => name.startsWith(parameterRows))];
+  return [[...engine.users.storedRules], libraries, settings].map((items) => {
     const text = JSON.stringify(items.map(String).sort());
     return node.primitives.sha256(Buffer.from(text)).toString("hex");
   });

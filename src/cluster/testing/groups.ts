@@ -3,7 +3,7 @@
  * @module
  */
 
-import { allSlots, slotCount } from "../../base/slots.ts";
+import { allSlots, parseSlots } from "../../base/slots.ts";
 import type { NodeDeps } from "../../node/open.ts";
 import type { TestNode } from "../../node/testing/harness.ts";
 import { LocalPeers } from "../../node/testing/local-peers.ts";
@@ -27,17 +27,22 @@ export class TestGroups {
 
   /** Starts another group. */
   async add(options: Partial<NodeOptions> = {}, deps: NodeDeps = {}): Promise<void> {
+    const own = this.clusters.length;
+    this.nodes[own] = await leaderOf([await this.prepare().open(`g${own}`, options, deps)]);
+  }
+
+  /** Another group without a node. The others see it once the caller has added one to `nodes`. */
+  prepare(): TestCluster {
     const cluster = new TestCluster(this.peers);
-    const own = this.clusters.push(cluster) - 1;
-    cluster.groups = this.viewOf(own);
-    this.nodes[own] = await leaderOf([await cluster.open(`g${own}`, options, deps)]);
+    cluster.groups = this.viewOf(this.clusters.push(cluster) - 1);
+    return cluster;
   }
 
   private viewOf(own: number): ClusterGroups {
     const summaries = (): GroupSummary[] =>
       this.nodes.map(({ node: { cluster, engine } }, group) => ({
         group,
-        slots: engine.slots.table ?? new Uint8Array(slotCount),
+        slots: parseSlots(engine.slots.text),
         members: cluster?.members ?? [],
         leader: cluster?.leader ?? null,
       }));

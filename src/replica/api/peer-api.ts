@@ -163,6 +163,8 @@ interface SlotCalls {
 export interface ClusterParts {
   /** For each etcd, by the name of its setting, a function that throws what that etcd refuses. */
   readonly accessChecks?: Readonly<Record<string, () => Promise<void>>>;
+  /** False until the program has applied the users and settings from its configuration. */
+  readonly isConfigured?: () => boolean;
   readonly root: ClusterRoot;
   /** Absent with an external etcd. */
   readonly machine?: LocalMachine | undefined;

@@ -6,9 +6,10 @@
  * order.
  * @module
  */
+import { StrongroomError } from "../../base/errors.ts";
 import { allSlots, difference, formatSlots, parseSlots } from "../../base/slots.ts";
 import { slotRows } from "../../state/commands/server/slot-rows.ts";
-import { givenUpRow, SlotState } from "../../state/keyspace/slots/state.ts";
+import { givenUpRow, SlotState, setupRow } from "../../state/keyspace/slots/state.ts";
 import { giveUpSlots } from "../../state/keyspace/slots/steps.ts";
 import type { RowChange, StoredRows } from "../../state/keyspace/stored-rows.ts";
 import type { SlotOwnership } from "../api/engine-api.ts";
@@ -21,6 +22,8 @@ export interface InitialSlots {
   readonly first: string | null;
   /** See `KeyringFileDocument.givenUpSlots`. */
   readonly givenUp: string | undefined;
+  /** The number of the group in its cluster, or 0 for a single node. */
+  readonly group: number;
 }
 
 export class GroupSlots implements SlotOwnership {
@@ -29,6 +32,7 @@ export class GroupSlots implements SlotOwnership {
   private readonly proposer: Proposer;
   private first: string | null;
   private readonly givenUp: string | undefined;
+  private readonly group: number;
   /** The slots that remain after each change that is in progress. */
   private readonly remaining = new Set<Uint8Array>();
   private current: Uint8Array | null = null;
@@ -40,6 +44,7 @@ export class GroupSlots implements SlotOwnership {
     this.proposer = proposer;
     this.first = initial.first;
     this.givenUp = initial.givenUp;
+    this.group = initial.group;
     stored.changed = () => this.update();
   }
 
@@ -54,6 +59,20 @@ export class GroupSlots implements SlotOwnership {
 
   get text(): string {
     return this.table === null ? allSlots : formatSlots(this.table);
+  }
+
+  /** True unless this copy shows that the group has the cluster's users. See `group-setup.ts`. */
+  get awaitsSetup(): boolean {
+    return this.group > 0 && (!this.rows.has("owned") || this.rows.has(setupRow));
+  }
+
+  /** @throws GROUP_SETUP_PENDING. */
+  requireSetup(): void {
+    if (this.awaitsSetup) throw new StrongroomError("GROUP_SETUP_PENDING", `group ${this.group}`);
+  }
+
+  async endSetup(): Promise<void> {
+    await this.change([{ name: setupRow, from: "yes", to: "" }]);
   }
 
   /** The slots that a recovery has given up, until the log says so too. */
@@ -84,8 +103,9 @@ export class GroupSlots implements SlotOwnership {
    */
   async claim(mayBeAlone = false): Promise<void> {
     if (this.first !== null && !this.rows.has("owned")) {
+      const setup = this.group > 0 ? [{ name: setupRow, from: "", to: "yes" }] : [];
       if (mayBeAlone) this.first = null;
-      else await this.change([{ name: "owned", from: "", to: this.first }]);
+      else await this.change([{ name: "owned", from: "", to: this.first }, ...setup]);
       this.update();
     }
     while (this.givenUp !== undefined && this.unrecordedLoss.includes(1)) {

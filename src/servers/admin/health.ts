@@ -28,11 +28,12 @@ function isShort({ writesRefused = "" }: NodeStatus): boolean {
 }
 
 /** The reasons why the node is not serving clients. Empty if it is serving. */
-function unserved({ state, haltReason, writesRefused, cluster }: NodeStatus, listens: boolean) {
+function unserved(status: NodeStatus, listens: boolean): string[] {
+  const { state, haltReason, writesRefused, cluster, failingJobs = [] } = status;
   if (state === "halted") return [`halted: ${haltReason ?? "unknown"}`];
   if (state === "waiting") return [`waiting: ${writesRefused}`];
   if (state === "stopping") return ["stopping"];
-  if (!listens) return ["starting"];
+  if (!listens) return ["starting", ...failingJobs.map(({ problem }) => problem)];
   return cluster?.cutOff == null ? [] : [cluster.cutOff];
 }
 

@@ -40,6 +40,9 @@ export const blockRows = "blocked command ";
 export const blockRowName = (user: string, code: number): string => `${blockRows}${code} ${user}`;
 /** The row with the time at which all blocks and suspensions were last lifted. */
 export const liftedRow = "blocks lifted";
+/** False for the rows about the nodes of a group, which a new group does not copy. */
+export const isInheritedRow = (name: string): boolean =>
+  ![blockRows, liftedRow, `${fileRow} `].some((prefix) => name.startsWith(prefix));
 const accessKeysMax = 10_000;
 const usersMax = 10_000;
 /** Maximum number of attempts to change a user that others are changing concurrently. */
@@ -293,6 +296,12 @@ export class UserDirectory {
       const user = this.changed(defaultName, ["resetpass", `#${digest}`]);
       return [this.row(defaultName, user.toString()), ...this.endPasswords(digest)];
     });
+  }
+
+  /** False while this node has a password or an ACL file that the replicated rules lack. */
+  get isStored(): boolean {
+    const stored = this.storedDefault().passwords;
+    return this.awaitedFile === null && stored.join() === this.default.passwords.join();
   }
 
   private get replaced(): string[] {

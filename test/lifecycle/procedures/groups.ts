@@ -3,7 +3,6 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { requireAlarm } from "../checks.ts";
 import { adminOf, type Cluster } from "../cluster.ts";
 import type { Operator } from "../operator.ts";
 
@@ -41,8 +40,6 @@ export async function addGroup(operator: Operator): Promise<void> {
   }
   await operator.mayCrash(founders[0]);
   await cluster.start(founders);
-  await requireAlarm(cluster, await operator.pick(), /sync-users/);
-  await operator.change("cluster sync-users --from 0");
   if (last > 0) await removeGroup(operator, last);
 }
 

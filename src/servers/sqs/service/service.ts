@@ -47,7 +47,7 @@ export interface SqsOptions {
   readonly host: SqsHost;
   readonly audit: Audit;
   /** Null if the node is not a member of a cluster. */
-  readonly cluster: Pick<ClusterMembership, "peers" | "onChange"> | null;
+  readonly cluster: Pick<ClusterMembership, "groups" | "peers" | "onChange"> | null;
 }
 
 export class SqsService {
@@ -115,7 +115,10 @@ export class SqsService {
     try {
       const claim = claimOf(head);
       if (head.isOpen) return claim?.keyId ?? "";
-      const isKnown = claim !== null && this.options.engine.users.accessKey(claim.keyId) !== null;
+      const { cluster, engine } = this.options;
+      // The other groups do not learn that a key has been deleted.
+      const hasKeys = (cluster?.groups?.own ?? queueGroup) === queueGroup;
+      const isKnown = hasKeys && claim !== null && engine.users.accessKey(claim.keyId) !== null;
       if (isKnown || (claim !== null && (await this.operations.hasAccessKey(claim.keyId))))
         return claim.keyId;
       return this.refuseLogin(head, unauthenticatedError(claim));

@@ -9,6 +9,7 @@
  *   in:GROUP   "number state slots parts" of the last move from that group
  *   leftover   slots that the group does not own, but in which it may still have keys
  *   given-up   "index slots" of the last recovery in which the group gave up slots
+ *   setup      exists while a new group copies the users, functions and settings of another one
  *   removed    exists if the group accepts no more slots, because it is leaving the cluster
  *   queues     exists while the group has queues, which prevent it from leaving the cluster
  *   cluster-enabled   "no" if clients see a standalone server, whose slots cannot migrate
@@ -53,6 +54,7 @@ export interface IncomingMigration {
 export const leftoverRow = "leftover";
 export const givenUpRow = "given-up";
 export const removedRow = "removed";
+export const setupRow = "setup";
 export const queuesRow = "queues";
 export const identityRow = "cluster-enabled";
 /** The row for the last migration from a group. */
