@@ -207,6 +207,8 @@ export class Membership implements ClusterRole {
   async join(): Promise<void> {
     await this.catchUp();
     this.replica.engine.nodeUsers?.progressed();
+    // The front ends have kept the slots of the previous replica until now.
+    for (const observer of this.replica.node.observers.all) observer.slotsChanged?.();
     this.contact.reached();
     this.hasJoined = true;
   }
@@ -270,7 +272,8 @@ export class Membership implements ClusterRole {
 
   /** True if the replicated list of groups is up to date, and can be read now. */
   private get isListCurrent(): boolean {
-    return this.hasList && !this.replica.machine.midEntry && !this.replica.isBehindKeyring;
+    const { hasCaughtUp, machine, isBehindKeyring } = this.replica;
+    return this.hasList && hasCaughtUp && !machine.midEntry && !isBehindKeyring;
   }
 
   /** Passes the replicated list of groups to `trust`. */
@@ -401,6 +404,11 @@ export class Membership implements ClusterRole {
   /** True while this node is applying log entries. */
   get follows(): boolean {
     return this.replica.state.fault === null;
+  }
+
+  /** False once the store is being closed, for example in order to be replaced. */
+  get mayReadLocally(): boolean {
+    return this.follows && this.replica.state.isServing && this.replica.hasCaughtUp;
   }
 
   /** True if the log does not continue from this node's state. */

@@ -144,7 +144,7 @@ export class MemberView implements ClusterMembership {
     return this.membership?.contact.loss === null;
   }
   get mayReadLocally(): boolean {
-    return this.membership?.follows === true;
+    return this.membership?.mayReadLocally === true;
   }
   onChange(run: () => void): void {
     this.listeners.push(run);

@@ -12,7 +12,8 @@ import type { KeyFiles } from "./key-files.ts";
 
 /** True if the database has written a backup, but this node does not know its destination. */
 export function hasUnknownBackup({ backup, databases, machine }: KeyFiles): boolean {
-  if (backup !== null || machine.midEntry) return false;
+  // A node without a destination has read the rows at its start, so they are in memory.
+  if (backup !== null || (machine.midEntry && databases.backup.knownSize === 0)) return false;
   return (databases.backup.all.get("timeline") ?? "new") !== "new";
 }
 

@@ -17,4 +17,6 @@ export type KeyFiles = Pick<
   | "backup"
   | "redisReplicas"
   | "logClearing"
+  | "hasCaughtUp"
+  | "requireCaughtUp"
 >;

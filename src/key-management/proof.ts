@@ -29,11 +29,13 @@ const unknownBackup = "the backup that the database wrote earlier: this node run
 
 /**
  * Counts the data that is left under a key, and signs the counts.
- * @throws CONTROL_KEY_UNKNOWN, CONTROL_NOT_BOOTSTRAPPED.
+ * @throws CONTROL_KEY_UNKNOWN, CONTROL_NOT_BOOTSTRAPPED, CLUSTER_NOT_JOINED.
  */
 export async function proofOf(replica: KeyFiles, keyId: number, scope?: "files"): Promise<Proof> {
   const { macs, keeper, clock } = replica.node;
   const { control } = replica;
+  // The rest of the replay, or a snapshot that is arriving, may add data under the key.
+  replica.requireCaughtUp();
   if (!control.keys.has(keyId) && keyId !== 0)
     throw new StrongroomError("CONTROL_KEY_UNKNOWN", `key ${keyId}`);
   const backup = (scope === "files" ? null : await replica.backup?.surfaces(keyId)) ?? [];

@@ -23,12 +23,14 @@ const file = "encryption/keys.json";
 /**
  * @param note - The record of the repair request, or null to only list the steps.
  * @throws SIDECAR_NEWER, in which case nothing was changed; KEK_* if a key cannot be unwrapped;
- *   KEY_OPERATION_UNAVAILABLE while an entry's effects are being made durable.
+ *   KEY_OPERATION_UNAVAILABLE while an entry's effects are being made durable; CLUSTER_NOT_JOINED.
  */
 export function resync(replica: Replica, note: PendingRequest | null): Promise<ResyncReport> {
   return replica.node.keyTurns.run(async () => {
     if (replica.executor.effectsPending)
       throw new StrongroomError("KEY_OPERATION_UNAVAILABLE", "another key change is running");
+    // The applied keyring may have keys that the file has retired since, or lack newer ones.
+    if (replica.isBehindKeyring) replica.requireCaughtUp();
     const steps = stepsOf(replica);
     if (note !== null) for (const { repair } of steps) await repair();
     if (note !== null && steps.length > 0) await remember(replica, note);

@@ -10,6 +10,7 @@ import { wrappedKeysPerKeyMax } from "../formats/codec/wrapped-keys.ts";
 import { fresh } from "../node/testing/harness.ts";
 import { MemoryObjects } from "../platform/testing/memory-objects.ts";
 import { pause, until } from "../platform/testing/wait.ts";
+import { hasUnknownBackup } from "./backup-keys.ts";
 import { addMemberFileJob, alignMemberFiles } from "./member-files.ts";
 import {
   expectRefused,
@@ -90,6 +91,9 @@ describe.each(["remove", "replace"])("%s a KEK", (how) => {
     await expectKept(without, /BACKUP_NEEDS_KEK.*without the --backup/);
     await expect(without.keys.pruneBackup(0)).rejects.toThrow("BACKUP_NOT_CONFIGURED");
     expect((await without.keys.proof(1)).unchecked.join()).toContain("without --backup");
+    const { databases } = without.replica;
+    const inEntry = { backup: null, databases, machine: { midEntry: true } };
+    expect(hasUnknownBackup(inEntry as never)).toBe(true);
     expect((await drop(without, fresh(), true)).changed).toBe(true);
   });
 

@@ -40,7 +40,7 @@ export const enrollmentCall = definePeerCall(
   async (replica: Replica, passwordDigest: string | null): Promise<Enrollment> => {
     const own = machinesOf(replica);
     const machines = await own.list();
-    if (replica.machine.midEntry || replica.machine.appliedIndex === 0)
+    if (replica.machine.midEntry || !replica.hasCaughtUp)
       throw new StrongroomError("PEER_BEHIND", "it is applying the log");
     const { keeper, kekSet, destination } = replica.node;
     const { historyId, generation, keys } = keeper.document;

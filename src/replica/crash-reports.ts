@@ -11,7 +11,7 @@ import type { ReplicaParts } from "./parts.ts";
 import type { CommandBlocks } from "./shared/command-blocks.ts";
 import { changeUsersCall } from "./shared/replicated-users.ts";
 
-type Reporter = Pick<ReplicaParts, "node" | "jobs" | "state" | "machine" | "clusterRole">;
+type Reporter = Pick<ReplicaParts, "node" | "jobs" | "state" | "engine">;
 
 function describeWork({ kind, subject, user }: Crash, { jobs }: Reporter, blocks: CommandBlocks) {
   if (kind === workKind.job) return `background job ${jobs.nameOf(subject)}`;
@@ -54,9 +54,8 @@ export function addCrashReports(replica: Reporter, blocks: CommandBlocks): void 
   const isPending = ({ kind, isReported }: Crash): boolean => !isReported || isOfClient(kind);
   const isLifted = ({ atMs }: Crash): boolean => atMs <= blocks.liftedAtMs;
   // A member that is still replaying the log may not know the user yet.
-  const isCurrent = (): boolean => replica.machine.appliedIndex >= replica.clusterRole.joinsAt;
   const has = (isMeant: (crash: Crash) => boolean) => (): boolean =>
-    state.isRunning && isCurrent() && activityFile.crashes.some(isMeant);
+    state.isRunning && replica.engine.hasCaughtUp && activityFile.crashes.some(isMeant);
   const reporting = { isDue: has(isPending), backoff: 1000, graceMs: 30_000 };
   jobs.whileServing("crash-reports", reporting, async () => {
     report(replica, blocks);

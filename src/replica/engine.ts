@@ -34,6 +34,7 @@ import type {
   EngineCounters,
   EngineObserver,
   EngineSettings,
+  KnownState,
   QueuedCommand,
   Requester,
   SaveStatus,
@@ -68,6 +69,7 @@ import { KeyEventQueue } from "./reply/key-events.ts";
 import { GroupIdentity, type IdentityDeps } from "./shared/group-identity.ts";
 import { GroupSlots, type InitialSlots } from "./shared/group-slots.ts";
 import { NodeUsers, type UserReplica } from "./shared/node-users.ts";
+import { copyKnown } from "./shared/known-state.ts";
 import { ReplicatedUsers } from "./shared/replicated-users.ts";
 import { ReplicatedSettings } from "./shared/shared-settings.ts";
 import { saveStatus } from "./status.ts";
@@ -113,7 +115,7 @@ export class GroupEngine implements Engine {
   checkpointing = false;
   readonly settings: EngineSettings;
   readonly memoryLimits: Engine["memoryLimits"];
-  readonly sharedSettings: Engine["sharedSettings"];
+  readonly sharedSettings: ReplicatedSettings;
   /** Set by `serve`. */
   users!: UserDirectory;
   userBarrier!: UserBarrier;
@@ -135,6 +137,8 @@ export class GroupEngine implements Engine {
   private residentMax = 0;
   /** True if a connection is waiting for `ready`. */
   private awaited = false;
+  /** What the previous replica knew. */
+  private lastKnown: KnownState | null = null;
   /** Counter values at the last CONFIG RESETSTAT. */
   private before = { hits: 0, misses: 0, expired: 0, evicted: 0, limited: 0 };
 
@@ -208,6 +212,7 @@ export class GroupEngine implements Engine {
     };
     observers.onChange();
     if (former === undefined) return;
+    this.lastKnown = former.known && copyKnown(former.known, this.sharedSettings.names);
     this.setAccessPolicy(former.deps.machine.databases.accesses.policy);
     for (const observer of observers.all) observer.replaced?.(this);
     this.nodeUsers.reopened(replica, shared);
@@ -216,6 +221,14 @@ export class GroupEngine implements Engine {
       // Some clients are still waiting for the previous engine.
       observer.ready?.();
     }
+  }
+
+  get hasCaughtUp(): boolean {
+    return this.deps.replica.hasCaughtUp;
+  }
+
+  get known(): KnownState | null {
+    return this.hasCaughtUp ? this : this.lastKnown;
   }
 
   get databaseCount(): number {

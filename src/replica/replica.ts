@@ -448,6 +448,11 @@ export class Replica implements ReplicaParts {
     return machine.appliedIndex >= clusterRole.joinsAt;
   }
 
+  /** @throws CLUSTER_NOT_JOINED unless `hasCaughtUp`. */
+  requireCaughtUp(): void {
+    if (!this.hasCaughtUp) throw new StrongroomError("CLUSTER_NOT_JOINED", this.state.fault?.code);
+  }
+
   get isBehindKeyring(): boolean {
     return this.machine.appliedIndex < this.node.keeper.document.appliedIndex;
   }

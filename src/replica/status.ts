@@ -36,7 +36,7 @@ interface StatusSource {
   >;
   readonly executor: { readonly waiting: boolean };
   readonly storageKeys: { readonly mayWrite: boolean };
-  readonly engine: Pick<Engine, "identity">;
+  readonly engine: Pick<Engine, "known" | "hasCaughtUp">;
   readonly machine: StateMachine;
   readonly applier: ApplyLoop;
   readonly databases: Databases;
@@ -95,7 +95,7 @@ export function statusOf(group: StatusSource): NodeStatus {
   return {
     nodeId: document.nodeId,
     clusterId: document.cluster.toString("hex"),
-    encryption: control.storageCutover > 0 && control.logCutover > 0,
+    ...formatOf(group),
     state,
     ...(state === "halted" ? { haltReason: applier.haltReason } : {}),
     ...(writeRefusal === null ? {} : { writesRefused: refusalText(writeRefusal) }),
@@ -119,7 +119,6 @@ export function statusOf(group: StatusSource): NodeStatus {
     ...(node.primitives.fipsMode && { fipsMode: true }),
     ...(log.untilDurable === undefined ? {} : { appendfsync: "everysec" as const }),
     version: node.version,
-    featureLevel: control.featureLevel,
     featureLevelMax: node.build.levelMax,
     ...(oldKeys.length === 0 ? {} : { oldFormatKeys: oldKeys }),
     ...(limits.length === 0 ? {} : { nearLimits: limits }),
@@ -134,10 +133,21 @@ export function statusOf(group: StatusSource): NodeStatus {
   };
 }
 
+/** Neither value ever goes back, so the keyring file makes up for an empty or old store. */
+function formatOf({ control, node, engine }: StatusSource) {
+  const { document } = node.keeper;
+  const sources = engine.hasCaughtUp ? [control] : [control, document];
+  return {
+    encryption: sources.some((one) => one.storageCutover > 0 && one.logCutover > 0),
+    featureLevel: Math.max(...sources.map((one) => one.featureLevel)),
+  };
+}
+
 /** The store of a member that is not serving may be outdated or closed. */
 function clientModeOf({ state, engine }: StatusSource): Pick<NodeStatus, "clientMode"> {
-  if (!state.isServing || stateOf(state) !== "serving") return {};
-  return { clientMode: engine.identity.isClusterEnabled ? "cluster" : "standalone" };
+  const { known } = engine;
+  if (known === null || !state.isServing || stateOf(state) !== "serving") return {};
+  return { clientMode: known.identity.isClusterEnabled ? "cluster" : "standalone" };
 }
 
 export const statusCall = definePeerCall(

@@ -113,6 +113,7 @@ export function erasureOperations(present: () => ErasureReplica): ErasureOperati
           "ERASE_REFUSED",
           `at most ${prefixesMax} prefixes are allowed, and none may be empty`,
         );
+      if (replica.control.logCutover === 0) replica.requireCaughtUp();
       requireEncryption(replica);
       const secret = () => keystore.macKey(replica.control.active("index")?.id ?? 0, "erasure");
       const marks = prefixes.length === 0 ? null : marksOf(primitives, secret(), prefixes);

@@ -72,7 +72,7 @@ export function addErasureJobs(replica: ErasureReplica, requests: KeyRequests): 
   let isReadable = false;
   const summary = jobs.add(
     "erasure-summary",
-    () => (state.isServing && !machine.midEntry ? state.service : null),
+    () => (state.isServing && replica.hasCaughtUp && !machine.midEntry ? state.service : null),
     blocking,
     async () => {
       isReadable = false;

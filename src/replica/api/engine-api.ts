@@ -334,6 +334,17 @@ export interface Identity {
   set(isClusterEnabled: boolean): Promise<void>;
 }
 
+/**
+ * The replicated state from which any node answers its clients. It comes from the last replica that
+ * has caught up with the log, so it may lag, but is never a default.
+ */
+export interface KnownState {
+  readonly slots: Pick<SlotOwnership, "table" | "text">;
+  readonly identity: Pick<Identity, "isClusterEnabled">;
+  readonly databaseCount: number;
+  readonly sharedSettings: Pick<SharedSettings, "get">;
+}
+
 /** Sources of latency, identified by Redis's event names. */
 export type LatencyEvent =
   /** Time from the append of a batch until it is durable. */
@@ -572,20 +583,27 @@ export interface CommandEngine {
   /** Resolves when all writes submitted so far are applied or refused. Null if there are none. */
   pendingWrites(): Promise<unknown> | null;
 
-  readonly databaseCount: number;
+  /** See `Replica.hasCaughtUp`. */
+  readonly hasCaughtUp: boolean;
+  /** Null until a replica of this process has caught up, for example after a halt in the replay. */
+  readonly known: KnownState | null;
   /** All front ends and all engines of a node share this object. */
   readonly users: UserDirectory;
   /** Pass it before trusting `users` with a login. It is shared in the same way. */
   readonly userBarrier: UserBarrier;
+  readonly identity: Pick<Identity, "set">;
+}
+
+/** For the replica's own parts, whose slots must match its keys. Front ends use `known`. */
+export interface ReplicaEngine extends CommandEngine {
   readonly slots: SlotOwnership;
-  readonly identity: Identity;
 }
 
 /** Status, settings and maintenance of a replica. */
 interface EngineControl {
   readonly settings: EngineSettings;
   readonly memoryLimits: MemoryLimits;
-  readonly sharedSettings: SharedSettings;
+  readonly sharedSettings: Omit<SharedSettings, "get">;
   /** Selects what to measure. */
   readonly probe: LatencyProbe;
   /** Absent or null until the node is serving. */

@@ -28,7 +28,7 @@ import { ScanPending } from "../../state/search/query/vector-search.ts";
 import type { SearchMetrics } from "../api/api.ts";
 import { readInternalLocally } from "../api/call.ts";
 import type { DiskWait } from "../api/disk-wait.ts";
-import type { Client, CommandEngine, QueuedCommand } from "../api/engine-api.ts";
+import type { Client, QueuedCommand, ReplicaEngine } from "../api/engine-api.ts";
 import type { StateView } from "../api/replica-state.ts";
 import { keysOf } from "../records/named-records.ts";
 import { deleteDocuments, listingOf } from "./document-deletion.ts";
@@ -77,12 +77,12 @@ export class SearchService implements SearchContext {
   private readonly job: Job;
   private readonly scans = new ScanQueue();
   private readonly scanJob: Job;
-  private readonly engine: () => CommandEngine;
+  private readonly engine: () => ReplicaEngine;
   /** The outcome of a deletion for DD, while its client is repeating the command. */
   private deletion: { readonly wait: DiskWait; readonly error: unknown } | null = null;
 
   /** @param engine - Is not called during construction. */
-  constructor(deps: SearchDeps, engine: () => CommandEngine) {
+  constructor(deps: SearchDeps, engine: () => ReplicaEngine) {
     this.deps = deps;
     this.engine = engine;
     this.settings = deps.settings;

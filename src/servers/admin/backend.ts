@@ -32,6 +32,6 @@ export interface AdminBackend {
   readonly cluster: ClusterMembership | null;
   readonly engine: Pick<
     Engine,
-    "shutdown" | "users" | "userBarrier" | "attach" | "read" | "databaseCount"
+    "shutdown" | "users" | "userBarrier" | "attach" | "read" | "known" | "hasCaughtUp"
   >;
 }

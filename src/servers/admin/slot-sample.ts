@@ -4,6 +4,7 @@
  * @module
  */
 import { setTimeout as delay } from "node:timers/promises";
+import { StrongroomError } from "../../base/errors.ts";
 import { slotCount } from "../../base/slots.ts";
 import { Args } from "../../state/commands/args.ts";
 import { look } from "../../state/commands/look.ts";
@@ -43,6 +44,7 @@ export async function sampleSlots(backend: AdminBackend) {
   do {
     const before = workMs;
     await delay(turnMsMax);
+    if (!backend.engine.hasCaughtUp) throw new StrongroomError("CLUSTER_NOT_JOINED");
     backend.engine.read(turn, 0, new Args(), discardReply);
     // The engine has converted an error into a reply.
     if (workMs === before) break;

@@ -5,6 +5,7 @@
  * @module
  */
 import { setTimeout as delay } from "node:timers/promises";
+import { StrongroomError } from "../../base/errors.ts";
 import { slotCount } from "../../base/slots.ts";
 import type { Engine } from "../../replica/api/engine-api.ts";
 import { Args } from "../../state/commands/args.ts";
@@ -33,10 +34,10 @@ interface SlotSizes {
 /**
  * Measures the next part of database 0.
  * @param from - 0, or the cursor of the previous call.
- * @throws the errors of `Engine.read`.
+ * @throws CLUSTER_NOT_JOINED, and the errors of `Engine.read`.
  */
 export async function measureSlots(
-  backend: { readonly engine: Pick<Engine, "read"> },
+  backend: { readonly engine: Pick<Engine, "read" | "hasCaughtUp"> },
   from: number,
   batchesMax = batchesPerCall,
 ): Promise<SlotSizes> {
@@ -52,6 +53,7 @@ export async function measureSlots(
   });
   for (let left = batchesMax; left > 0; left--) {
     await delay(batchMs);
+    if (!backend.engine.hasCaughtUp) throw new StrongroomError("CLUSTER_NOT_JOINED");
     backend.engine.read(batch, 0, new Args(), discardReply);
     if (cursor === 0n) break;
   }

@@ -12,7 +12,7 @@ import { Args } from "../../state/commands/args.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import type { Answers } from "./cluster-api.ts";
 import type { Call, ServerContext } from "./context.ts";
-import { isClusterEnabled } from "./identity.ts";
+import { modeOf } from "./identity.ts";
 
 /** Bounds the arguments that are copied to the other nodes. */
 const wordsBytesMax = 1 << 20;
@@ -39,7 +39,7 @@ export function defineGroupCall<Request, Result>(
  * each node, and add up the statistics themselves.
  */
 export function actsAsOne(server: ServerContext): boolean {
-  return server.cluster !== null && !isClusterEnabled(server);
+  return server.cluster !== null && modeOf(server) === "standalone";
 }
 
 /**

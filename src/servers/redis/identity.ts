@@ -7,12 +7,13 @@ import type { ServerContext } from "./context.ts";
 
 type Server = Pick<ServerContext, "cluster" | "engine">;
 
-export function isClusterEnabled({ cluster, engine }: Server): boolean {
-  return cluster !== null && engine.identity.isClusterEnabled;
-}
-
-export function modeOf(server: Server): "cluster" | "standalone" {
-  return isClusterEnabled(server) ? "cluster" : "standalone";
+export function modeOf({
+  cluster,
+  engine: { known },
+}: Server): "cluster" | "standalone" | "unknown" {
+  if (cluster === null) return "standalone";
+  if (known === null) return "unknown";
+  return known.identity.isClusterEnabled ? "cluster" : "standalone";
 }
 
 /**
@@ -22,6 +23,6 @@ export function modeOf(server: Server): "cluster" | "standalone" {
 export function reportsMaster(server: Server): boolean {
   if (server.cluster === null) return true;
   const { isMaster, reachesLeader, self } = server.cluster.view;
-  if (isClusterEnabled(server) || self.sentinelPort !== undefined) return isMaster;
+  if (modeOf(server) !== "standalone" || self.sentinelPort !== undefined) return isMaster;
   return reachesLeader;
 }

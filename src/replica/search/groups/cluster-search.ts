@@ -20,7 +20,7 @@ import {
 } from "../../../state/search/api.ts";
 import type { ClusterGroups } from "../../../storage/log/cluster-groups.ts";
 import type { DiskWait } from "../../api/disk-wait.ts";
-import type { Client, CommandEngine, QueuedCommand } from "../../api/engine-api.ts";
+import type { Client, QueuedCommand, ReplicaEngine } from "../../api/engine-api.ts";
 import type { LocalIndex } from "../local-index.ts";
 import { Coordinator, type CoordinatorDeps } from "./coordinator.ts";
 import { LocalGroup, type LocalGroupDeps } from "./local-group.ts";
@@ -51,7 +51,7 @@ export class ClusterSearch implements SearchGroups {
   /** Answers the calls of other nodes. */
   readonly local: LocalGroup;
   private readonly deps: ClusterSearchDeps;
-  private readonly engine: () => CommandEngine;
+  private readonly engine: () => ReplicaEngine;
   private readonly coordinator: Coordinator | null;
   private readonly outcomes = new WeakMap<DiskWait, Outcome>();
   /** The user of the running read, and the outcome that it has been given. */
@@ -60,7 +60,7 @@ export class ClusterSearch implements SearchGroups {
 
   constructor(
     deps: ClusterSearchDeps,
-    engine: () => CommandEngine,
+    engine: () => ReplicaEngine,
     indexNamed: (name: string) => LocalIndex | undefined,
   ) {
     this.deps = deps;

@@ -19,7 +19,7 @@ import { leftoverRow, SlotState } from "../../../state/keyspace/slots/state.ts";
 import { discardReply } from "../../../state/machine/discard.ts";
 import { IndexCatalog } from "../../../state/search/schema/catalog.ts";
 import { type CallOptions, call, errorIn } from "../../api/call.ts";
-import type { CommandEngine } from "../../api/engine-api.ts";
+import type { ReplicaEngine } from "../../api/engine-api.ts";
 import { deleteDocuments, type Listing, listingOf } from "../document-deletion.ts";
 import type { LocalIndex } from "../local-index.ts";
 import { type DefinitionsDeps, GroupDefinitions } from "./definitions.ts";
@@ -42,14 +42,14 @@ const noPart = Buffer.alloc(0);
 export class LocalGroup {
   readonly definitions: GroupDefinitions;
   private readonly deps: LocalGroupDeps;
-  private readonly engine: () => CommandEngine;
+  private readonly engine: () => ReplicaEngine;
   private readonly indexNamed: (name: string) => LocalIndex | undefined;
   /** The engine replaces its table whenever a row of the slots changes. */
   private known: (Ownership & { readonly table: Uint8Array | null }) | null = null;
 
   constructor(
     deps: LocalGroupDeps,
-    engine: () => CommandEngine,
+    engine: () => ReplicaEngine,
     indexNamed: (name: string) => LocalIndex | undefined,
   ) {
     this.deps = deps;

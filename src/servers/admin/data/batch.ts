@@ -112,7 +112,7 @@ async function converse(
 function verdictOn({ engine }: RedisServer, command: Parsed, user: User, database: number): Reply {
   const { entry, args } = command;
   // Only the rules of the key's own group count. The caller retries after this error.
-  if (engine.slots.table?.[slotOfCommand(command)] === 0)
+  if (engine.known === null || engine.known.slots.table?.[slotOfCommand(command)] === 0)
     return errorReply("CLUSTERDOWN Hash slot not served");
   const isSelectable = database === 0 || mayRun(user, "select");
   if (entry === null || !isSelectable || user.denial(entry.access, args, database) !== null)

@@ -48,7 +48,7 @@ function parseAll({ table }: RedisServer, request: RunCommandsRequest): Parsed[]
 /** The group that owns the slot, as far as this node knows. */
 function ownerOf({ engine, cluster }: RedisServer, slot: number): number {
   const { own = 0, all = [] } = cluster?.view.groups ?? {};
-  if (engine.slots.table?.[slot] !== 0) return own;
+  if (engine.known !== null && engine.known.slots.table?.[slot] !== 0) return own;
   return all.find(({ group, slots }) => group !== own && slots[slot] === 1)?.group ?? own;
 }
 

@@ -46,7 +46,7 @@ export function dataInfo(
     };
   });
   return {
-    databases: server.isDivided ? 1 : server.engine.databaseCount,
+    databases: server.isDivided ? 1 : (server.engine.known?.databaseCount ?? 1),
     groups: [...new Set([own, ...all.map(({ group }) => group)])],
     nodes: nodesOf(view),
     commands,

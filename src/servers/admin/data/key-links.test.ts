@@ -44,3 +44,8 @@ test("key links: a user's links displace only that user's oldest ones", () => {
   const isKept = [other, ...tokens.slice(0, 2)].map((token) => links.open(root, token) !== null);
   expect(isKept).toEqual([true, false, true]);
 });
+
+test("key links: none opens on a node that may have missed an erasure", () => {
+  const links = new KeyLinks(systemRandom, { sinceBootMs: () => 0 }, () => null);
+  expect(links.open(root, links.create(root, address("a")))).toBeNull();
+});

@@ -36,13 +36,20 @@ interface Link extends KeyAddress {
 export class KeyLinks {
   readonly #random: Random;
   readonly #clock: Pick<Clock, "sinceBootMs">;
-  readonly #erasureState: () => string;
+  readonly #erasureState: () => string | null;
   /** By token, oldest first. */
   readonly #links = new Map<string, Link>();
-  #seenErasureState = "";
+  #seenErasureState: string | null = null;
 
-  /** @param erasureState - Returns a different text after each erasure, which ends all links. */
-  constructor(random: Random, clock: Pick<Clock, "sinceBootMs">, erasureState: () => string) {
+  /**
+   * @param erasureState - Returns a different text after each erasure, which ends all links. So
+   *   does null, which means that the node may have missed one.
+   */
+  constructor(
+    random: Random,
+    clock: Pick<Clock, "sinceBootMs">,
+    erasureState: () => string | null,
+  ) {
     this.#random = random;
     this.#clock = clock;
     this.#erasureState = erasureState;
@@ -79,7 +86,7 @@ export class KeyLinks {
 
   #removeExpired(): void {
     const erasureState = this.#erasureState();
-    if (erasureState !== this.#seenErasureState) this.#links.clear();
+    if (erasureState === null || erasureState !== this.#seenErasureState) this.#links.clear();
     this.#seenErasureState = erasureState;
     const oldestMs = this.#clock.sinceBootMs() - keyLinkLimits.ageMsMax;
     for (const [token, { createdMs }] of this.#links) {
@@ -94,8 +101,8 @@ export function keyLinkHandlers(
   erasure: () => ErasureSummary | undefined,
 ): Pick<ServiceImpl<typeof DataService>, "createKeyLink" | "openKeyLink"> {
   const links = new KeyLinks(systemRandom, systemClock, () => {
-    const { open = 0, cycle = 0 } = erasure() ?? {};
-    return `${open} ${cycle}`;
+    const summary = erasure();
+    return summary === undefined ? null : `${summary.open} ${summary.cycle}`;
   });
   return {
     createKeyLink({ database, key }, context) {

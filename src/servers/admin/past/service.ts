@@ -25,7 +25,7 @@ import { describeValue } from "./values.ts";
 
 interface PastDeps {
   readonly backend: Pick<AdminBackend, "readPastKeys"> & {
-    readonly engine: Pick<AdminBackend["engine"], "users" | "databaseCount">;
+    readonly engine: Pick<AdminBackend["engine"], "users" | "known">;
   };
   readonly data: Pick<DataHandlers, "runCommands">;
   readonly sessions: Pick<Sessions, "checkPassword">;
@@ -113,7 +113,9 @@ class PastCall {
   read(wanted: Pick<PastRequest, "keys" | "prefixes">, visit: (page: PastPage) => Promise<void>) {
     const { backend } = this.deps;
     const { database } = this.request;
-    if (database >= backend.engine.databaseCount) throw invalid("there is no such database");
+    const { known } = backend.engine;
+    if (known === null) throw new StrongroomError("CLUSTER_NOT_JOINED");
+    if (database >= known.databaseCount) throw invalid("there is no such database");
     const request = { ...wanted, database, target: targetOf(this.request) };
     const progress = (step: string, part: number): void => {
       // Disabling a user is the operator's way to end a replay that disturbs the node.

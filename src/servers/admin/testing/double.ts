@@ -108,7 +108,8 @@ export class NodeDouble implements AdminBackend, KeyOperations {
     userBarrier: noUserBarrier,
     attach: () => () => {},
     read: () => {},
-    databaseCount: 16,
+    hasCaughtUp: true,
+    known: null,
     shutdown: async () => {
       this.calls.push(["shutdown"]);
     },

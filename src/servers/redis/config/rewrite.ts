@@ -7,6 +7,7 @@
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import { fileText } from "../acl-file.ts";
 import type { ServerContext } from "../context.ts";
+import { requireKnown } from "../known-state.ts";
 import { identityName } from "./group.ts";
 import { type ConfigFile, digestName, storedPasswords, tlsParameters } from "./options.ts";
 import { effective, hidden, inert, inertOfReplicas, shared } from "./parameters.ts";
@@ -64,6 +65,7 @@ export class ConfigRewriter {
    */
   rewrite(): Promise<void> {
     const { file } = this;
+    requireKnown(this.server.engine);
     if (file === undefined)
       throw new CommandError("ERR The server is running without a config file");
     const done = this.last.then(() => this.write(file));

@@ -6,7 +6,8 @@
  */
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import type { ConfigParameters, ServerContext, SettingChange } from "../context.ts";
-import { isClusterEnabled } from "../identity.ts";
+import { modeOf } from "../identity.ts";
+import { requireKnown } from "../known-state.ts";
 import { type Act, acting } from "./acting.ts";
 import { immutable, only } from "./fixed.ts";
 import { identityName, isOfGroup } from "./group.ts";
@@ -83,9 +84,10 @@ class Parameters implements ConfigParameters {
     // Another node, or an earlier run of this node, may have set it.
     if (name === "requirepass")
       return this.server.users.default.nopass ? "" : shownValue(name, "set");
-    if (name === identityName) return isClusterEnabled(this.server) ? "yes" : "no";
+    if (name === identityName)
+      return { cluster: "yes", standalone: "no", unknown: null }[modeOf(this.server)];
     if (sharedKind(name) !== undefined)
-      return this.server.engine.sharedSettings.get(canonical(name));
+      return this.server.engine.known?.sharedSettings.get(canonical(name)) ?? null;
     return this.own.get(canonical(name))?.value ?? null;
   }
 
@@ -103,7 +105,8 @@ class Parameters implements ConfigParameters {
       const taken = sharedKind(name)?.(value);
       if (taken !== undefined && "text" in taken) changes.set(canonical(name), taken.text);
     }
-    const { databaseCount, sharedSettings } = this.server.engine;
+    const { sharedSettings } = this.server.engine;
+    const { databaseCount } = requireKnown(this.server.engine);
     if (Number(changes.get("databases") ?? databaseCount) < databaseCount)
       throw new CommandError(
         `ERR CONFIG SET failed (possibly related to argument 'databases') - ` +

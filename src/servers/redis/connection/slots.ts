@@ -21,6 +21,11 @@ import type { ClientConnection, TableEntry, Transaction } from "../context.ts";
 const crossSlot = "CROSSSLOT Keys in request don't hash to the same slot";
 const down = "CLUSTERDOWN Hash slot not served; the command was not executed, try again";
 
+/** Null if there is nothing to check. A node that does not know its slots relays to the leader. */
+export function slotTableOf({ engine }: Pick<ConnectionServer, "engine">): Uint8Array | null {
+  return engine.known?.slots.table ?? null;
+}
+
 /** True for an error that tells the client to try another node, or to retry later. */
 export function isRedirection(error: string): boolean {
   return /^(MOVED|CROSSSLOT|CLUSTERDOWN) /.test(error);
@@ -63,9 +68,9 @@ function isServed(
 
 /** Redirects the client to the leader of the group that owns the slot. */
 function redirection(server: ConnectionServer, client: ClientConnection, slot: number): string {
-  const { cluster, engine, settings } = server;
+  const { cluster, settings } = server;
   const tls = usesTls(settings, client.transport.localAddress);
-  const isOwn = engine.slots.table?.[slot] === 1;
+  const isOwn = slotTableOf(server)?.[slot] === 1;
   const groups = cluster?.view.groups ?? null;
   const other = groups?.all.find(({ group, slots }) => group !== groups.own && slots[slot] === 1);
   const leader = isOwn ? cluster?.view.leader : other?.leader;
@@ -92,7 +97,7 @@ export function presentSlotError(
   entry: TableEntry,
   args: Args,
 ): string | null {
-  const { table } = server.engine.slots;
+  const table = slotTableOf(server);
   if (table === null) return null;
   const { transaction, watches, spansSlots } = client.session;
   const isExec = entry.name === "exec" && transaction !== null;

@@ -5,6 +5,7 @@
  */
 import { type Args, parseInt64 } from "../../../state/commands/args.ts";
 import { OverBudget } from "../../../state/keyspace/budget.ts";
+import { databasesDefault } from "../../../state/keyspace/encoding-limits.ts";
 import type { ClientConnection, ServerContext, TableEntry, Transaction } from "../context.ts";
 import type { QueuedCommand } from "../engine-api.ts";
 import { showCommand } from "../monitor/monitor.ts";
@@ -104,5 +105,6 @@ const isCheap = ({ flags }: TableEntry): boolean => flags.has("fast");
 /** Commands queued after a SELECT run in the newly selected database. */
 function noteSelect(server: ServerContext, transaction: Transaction, args: Args): void {
   const db = Number(parseInt64(args.buffer, args.start(0), args.end(0)) ?? -1);
-  if (db >= 0 && db < server.engine.databaseCount) transaction.db = db;
+  const count = server.engine.known?.databaseCount ?? databasesDefault;
+  if (db >= 0 && db < count) transaction.db = db;
 }

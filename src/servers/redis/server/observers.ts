@@ -9,7 +9,7 @@ import type { CommandSpec } from "../../../state/commands/command.ts";
 import { slotOf } from "../../../state/commands/slot.ts";
 import { applyGroupSettings } from "../config/group.ts";
 import { classesIn } from "../config/kinds.ts";
-import { presentSlotError } from "../connection/slots.ts";
+import { presentSlotError, slotTableOf } from "../connection/slots.ts";
 import type { ConnectionServer } from "../connection-api.ts";
 import type { ClientConnection, TableEntry } from "../context.ts";
 import type { Client, Engine, EngineObserver, ScriptMessage } from "../engine-api.ts";
@@ -27,7 +27,7 @@ interface ObservingServer extends Omit<ConnectionServer, "engine"> {
 /** The observer that stays attached while the server runs. */
 export function serverObserver(server: ObservingServer): EngineObserver {
   const slotsChanged = (): void => {
-    const { table } = server.engine.slots;
+    const table = slotTableOf(server);
     server.isDivided = table !== null;
     if (table !== null) endMovedSubscriptions(server, table);
   };

@@ -35,6 +35,7 @@ import { makeSettings } from "../config/settings.ts";
 import { Connection } from "../connection/connection.ts";
 import { copyArgs } from "../connection/copy-args.ts";
 import { keepUsersCurrent } from "../connection/login.ts";
+import { slotTableOf } from "../connection/slots.ts";
 import { queueCommand } from "../connection/transactions.ts";
 import type { ConnectionServer, ParkedConnection, Transport } from "../connection-api.ts";
 import type {
@@ -223,7 +224,7 @@ export class RedisServer implements ConnectionServer {
   }
 
   private serveData(): void {
-    this.isDivided = this.engine.slots.table !== null;
+    this.isDivided = slotTableOf(this) !== null;
     this.engine.probe.sampling = true;
     this.observe("server", serverObserver(this));
     for (const entry of this.table.all)

@@ -25,7 +25,14 @@ import type { ServerOptions } from "../config/options.ts";
 import type { Connection } from "../connection/connection.ts";
 import { copyArgs } from "../connection/copy-args.ts";
 import type { Transport } from "../connection-api.ts";
-import type { Client, Engine, EngineObserver, QueuedCommand, WatchToken } from "../engine-api.ts";
+import type {
+  Client,
+  Engine,
+  EngineObserver,
+  QueuedCommand,
+  SharedSettings,
+  WatchToken,
+} from "../engine-api.ts";
 import type { Host } from "../host.ts";
 import { RedisServer } from "../server/server.ts";
 import { FakeSlots } from "./slots.ts";
@@ -47,6 +54,10 @@ export class FakeEngine implements Engine {
   readonly defersWrite = (): boolean => false;
   readonly observers = new Observers();
   readonly databaseCount = 16;
+  readonly hasCaughtUp = true;
+  get known(): Engine["known"] {
+    return this;
+  }
   readonly settings = { names: [], get: () => null, set: () => null };
   readonly blocked = {
     count: 0,
@@ -64,7 +75,7 @@ export class FakeEngine implements Engine {
       this.isClusterEnabled = isClusterEnabled;
     },
   };
-  readonly sharedSettings: Engine["sharedSettings"] = {
+  readonly sharedSettings: SharedSettings = {
     names: limitNames,
     get: (name) => String(this.keyspace.limits.values[name as LimitName]),
     set: async (changes) => {

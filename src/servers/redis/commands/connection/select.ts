@@ -3,6 +3,8 @@
  * @module
  */
 import { databaseAt } from "../../../../state/commands/keys/database.ts";
+import { databasesDefault } from "../../../../state/keyspace/encoding-limits.ts";
+import { requireKnown } from "../../known-state.ts";
 import { command } from "../define.ts";
 
 export const select = command({
@@ -15,7 +17,10 @@ export const select = command({
   arguments: "index:integer",
   when: "at-once",
   run: ({ server, client, args, reply }) => {
-    client.session.db = databaseAt(args, 0, server.engine.databaseCount);
+    // Every group has these databases, so a client can connect to a node that knows nothing.
+    const isCertain = databaseAt(args, 0) < databasesDefault;
+    const count = isCertain ? databasesDefault : requireKnown(server.engine).databaseCount;
+    client.session.db = databaseAt(args, 0, count);
     reply.ok();
   },
 });

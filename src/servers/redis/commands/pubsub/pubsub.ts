@@ -7,6 +7,8 @@
 import { paidMatch } from "../../../../state/commands/glob.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
 import type { Call, ServerCommand, SubscriptionKind, Subscriptions } from "../../context.ts";
+import { modeOf } from "../../identity.ts";
+import { requireKnown } from "../../known-state.ts";
 import { serverBudget } from "../budget.ts";
 import { bulkLatin1, command, container } from "../define.ts";
 
@@ -42,10 +44,10 @@ function isGlideCluster({ server, client }: Call): boolean {
 function answersForGroup(call: Call): boolean {
   const { server } = call;
   const { session } = call.client;
-  if (server.cluster === null || !server.engine.identity.isClusterEnabled) return true;
+  if (server.cluster === null || modeOf(server) === "standalone") return true;
   const { leader, self, members, isMaster } = server.cluster.view;
   // Only cluster clients can use several groups.
-  if (server.engine.slots.table?.includes(0)) return isMaster;
+  if (requireKnown(server.engine).slots.table?.includes(0)) return isMaster;
   if (isGlideCluster(call)) return isMaster;
   if (!session.localReads) return true;
   if (!members.some(({ alive, incarnation }) => alive && incarnation === session.countingLeader))

@@ -13,6 +13,7 @@
 import { Args } from "../../../../../state/commands/args.ts";
 import { look } from "../../../../../state/commands/look.ts";
 import type { Call } from "../../../context.ts";
+import { requireData, requireKnown } from "../../../known-state.ts";
 import type { DebugSubcommand } from "./subcommand.ts";
 import { Digest, type Sha1 } from "./value-digest.ts";
 
@@ -46,7 +47,9 @@ export const digest: DebugSubcommand = {
   run: (call) => {
     const { server, reply } = call;
     const whole = new Digest((data) => server.host.sha1(data));
-    for (let n = 0; n < server.engine.databaseCount; n++) digestOfDatabase(call, n, whole);
+    requireData(server.engine);
+    const { databaseCount } = requireKnown(server.engine);
+    for (let n = 0; n < databaseCount; n++) digestOfDatabase(call, n, whole);
     reply.simple(whole.bytes.toString("hex"));
   },
 };
@@ -58,6 +61,7 @@ export const digestValue: DebugSubcommand = {
   argumentsMin: 0,
   argumentsMax: Number.POSITIVE_INFINITY,
   run: ({ server, client, args, reply }) => {
+    requireData(server.engine);
     const digests: string[] = [];
     for (let i = 0; i < args.count; i++) {
       const key = args.bytes(i);

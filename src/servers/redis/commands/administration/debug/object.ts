@@ -8,6 +8,7 @@
 import { type CommandSpec, defineCommand } from "../../../../../state/commands/command.ts";
 import { payloadOf } from "../../../../../state/commands/rdb/dumping.ts";
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
+import { requireData } from "../../../known-state.ts";
 import type { DebugSubcommand } from "./subcommand.ts";
 
 /** The overhead of a DUMP payload, which consists of the type, the version and the checksum. */
@@ -48,6 +49,8 @@ export const object: DebugSubcommand = {
   summary: "Shows a value's encoding, encoded size and last access",
   argumentsMin: 1,
   argumentsMax: 1,
-  run: ({ server, client, args, reply }) =>
-    server.engine.read(about, client.session.db, args, reply),
+  run: ({ server, client, args, reply }) => {
+    requireData(server.engine);
+    server.engine.read(about, client.session.db, args, reply);
+  },
 };

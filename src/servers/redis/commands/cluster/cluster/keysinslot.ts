@@ -12,6 +12,7 @@ import { slotOf } from "../../../../../state/commands/slot.ts";
 import type { Keyspace, ScanPage } from "../../../../../state/keyspace/api.ts";
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
 import type { Call } from "../../../context.ts";
+import { requireData } from "../../../known-state.ts";
 
 const pageKeys = 1024;
 
@@ -29,6 +30,7 @@ function withKeysIn(
   countMax: number,
   answer: (keys: Buffer[]) => void,
 ): void | Promise<void> {
+  requireData(server.engine);
   const { user } = client.session;
   const found: Buffer[] = [];
   let cursor = 0n;
@@ -43,6 +45,7 @@ function withKeysIn(
   const inTurns = async (): Promise<void> => {
     while (!isDone && !client.closed) {
       await systemScheduler.yieldNow();
+      requireData(server.engine);
       take(await readLocally(server.engine, read));
     }
     answer(found.slice(0, countMax));

@@ -10,7 +10,8 @@ import type { GroupSummary } from "../../../../../storage/log/cluster-groups.ts"
 import type { Member } from "../../../../../storage/log/cluster-log.ts";
 import { addressOf, type ClusterAccess, usesTls } from "../../../cluster-api.ts";
 import type { Call, ServerContext } from "../../../context.ts";
-import { isClusterEnabled } from "../../../identity.ts";
+import { modeOf } from "../../../identity.ts";
+import { requireKnown } from "../../../known-state.ts";
 
 export interface ClusterNode {
   /** 40 hexadecimal digits. */
@@ -39,7 +40,8 @@ const disabled = "ERR This instance has cluster support disabled";
 
 /** @throws CommandError on a node that presents itself as a standalone server. */
 export function requireClusterEnabled({ server }: Pick<Call, "server">): void {
-  if (!isClusterEnabled(server)) throw new CommandError(disabled);
+  requireKnown(server.engine);
+  if (modeOf(server) !== "cluster") throw new CommandError(disabled);
 }
 
 /** @throws CommandError on a node that is not a member of a cluster. */
@@ -111,6 +113,6 @@ export function shardsOf({ server, client }: Pick<Call, "server" | "client">): C
   });
   if (known.some(({ group }) => group === groups?.own)) return shards;
   // This group's slots have not been published yet.
-  const ranges = slotRanges(parseSlots(server.engine.slots.text));
+  const ranges = slotRanges(parseSlots(requireKnown(server.engine).slots.text));
   return [{ ranges, nodes: describe(server, cluster, view, tls) }, ...shards];
 }

@@ -8,7 +8,7 @@ import { redisVersion } from "../../../../../resp/version.ts";
 import { typeOf } from "../../../client-info.ts";
 import type { ServerContext, TableEntry } from "../../../context.ts";
 import { actsAsOne } from "../../../group-calls.ts";
-import { isClusterEnabled, modeOf } from "../../../identity.ts";
+import { modeOf } from "../../../identity.ts";
 import { moduleFields } from "../../../modules.ts";
 import { backupFields } from "./backup.ts";
 import { erasureFields } from "./erasure.ts";
@@ -279,6 +279,12 @@ export const sections: readonly { name: string; extra?: true; fields: Section }[
   { name: "Commandstats", extra: true, fields: commandStatsSection },
   { name: "Errorstats", fields: errorStatsSection },
   { name: "Latencystats", extra: true, fields: latencyStatsSection },
-  { name: "Cluster", fields: (server) => [["cluster_enabled", Number(isClusterEnabled(server))]] },
+  {
+    name: "Cluster",
+    fields: (server) =>
+      modeOf(server) === "unknown"
+        ? []
+        : [["cluster_enabled", Number(modeOf(server) === "cluster")]],
+  },
   { name: "Keyspace", fields: keyspaceSection },
 ];
