@@ -115,8 +115,11 @@ test.each(["a restart", "a failover"])("new group: %s does not end the copy", as
   await users.configure(new Map(), "newest");
   const next = await leaderOf([follower ?? (await start(1, "a"))]);
   expect(await isWaiting(next)).toBe(true);
+  // The admin port is open, and the group has the password that was just replaced.
+  expect(await next.node.engine.userBarrier.pass("brief")).not.toBeNull();
   groups.peers.filtered.clear();
   await next.node.joined;
+  expect(await next.node.engine.userBarrier.pass("brief")).toBeNull();
   expect([accepts(next, "current"), accepts(next, "newest")]).toEqual([false, true]);
 });
 

@@ -69,7 +69,9 @@ async function openGroup() {
 
 test("empty store: the identity and the settings stay until the copy has caught up", async () => {
   const { leader, peers, emptied } = await openGroup();
+  await leader.node.engine.users.configure(new Map([["protected-mode", "yes"]]));
   const { node } = await emptied();
+  expect(node.engine.users.configured).toEqual([["protected-mode", "yes"]]);
   expect(node.engine.known?.identity.isClusterEnabled).toBe(false);
   expect(node.engine.known?.databaseCount).toBe(32);
   expect(node.engine.known?.sharedSettings.get("databases")).toBe("32");

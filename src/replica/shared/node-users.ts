@@ -13,6 +13,7 @@
  * 2. The users are unknown until a replica has caught up or a leader has answered.
  * 3. A leader reads its own rows, and answers other nodes only after a read barrier.
  * 4. The state machine never sees the copy, so replicas stay identical.
+ * 5. A new group confirms no login before it has copied all of the cluster's users.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
@@ -26,6 +27,7 @@ import { definePeerCall } from "../api/peer-call.ts";
 import type { Peers } from "../api/peers.ts";
 import type { StateView } from "../api/replica-state.ts";
 import type { LeaderWait, UserBarrier } from "../api/user-barrier.ts";
+import type { GroupSlots } from "./group-slots.ts";
 import { LeaderRounds } from "./leader-rounds.ts";
 
 /** The parts of a replica that determine how old its users are. */
@@ -43,6 +45,7 @@ export interface UserReplica {
   /** Null on a single node. */
   readonly cluster: object | null;
   readonly hasCaughtUp: boolean;
+  readonly engine: { readonly slots: GroupSlots };
 }
 
 interface CurrentUsers {
@@ -118,7 +121,8 @@ export class NodeUsers implements UserBarrier {
   }
 
   get isCurrent(): boolean {
-    const { cluster, node, log } = this.replica;
+    const { cluster, node, log, engine } = this.replica;
+    if (engine.slots.awaitsSetup) return false;
     return this.directory.isKnown && (cluster === null || (node.peers.leads() && log.mayRead));
   }
 
@@ -129,10 +133,11 @@ export class NodeUsers implements UserBarrier {
     return (await this.rounds.next(wait)) ? null : noLeader;
   }
 
-  /** Runs on the leader. @throws the errors of `barrier`. */
+  /** Runs on the leader. @throws GROUP_SETUP_PENDING, and the errors of `barrier`. */
   async answer(digest: string): Promise<CurrentUsers> {
     const { directory, replica } = this;
     if (!replica.log.mayRead) await replica.log.barrier();
+    replica.engine.slots.requireSetup();
     const rows = digest === directory.digest ? null : [...directory.rows];
     return { index: replica.machine.appliedIndex, rows };
   }
