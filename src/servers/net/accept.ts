@@ -153,6 +153,8 @@ export class Acceptor {
     const shared = this.shared as Shared;
     const transport = new NativeTransport(shared, namesAt(shared.sockets, socket.place, ""), true);
     this.own.add(transport);
+    // ACL LOG describes the socket of a refused certificate.
+    transport.socket = socket;
     const connection = this.connectSecure(transport, () => socket.certificate());
     if (typeof connection === "string") {
       socket.send(Buffer.from(connection, "latin1"), 0, connection.length);

@@ -257,7 +257,8 @@ export class RedisServer implements ConnectionServer {
     this.stats.connections++;
     const connection = this.add(transport);
     const pending = loginWithCertificate(this, connection, certificate);
-    if (pending !== undefined) connection.awaitPromise(pending);
+    if (pending !== undefined)
+      connection.awaitPromise(pending.catch((error) => this.host.report(error)));
     return connection;
   }
 
