@@ -49,7 +49,7 @@ export const keyringCall = definePeerCall(
 
 export const serviceCalls = [positionCall, durableCall, digestCall, keyringCall, adoptCall];
 
-/** A restore ends by rotating the peer key, and every recovery begins a new session. */
+/** A restore rotates the peer key in its last session, and every recovery begins a new one. */
 export function isFreshlyRestored(replica: Replica): boolean {
   if (!new Rotation(new KeyRequests(replica)).wasBecause("restore", "peer")) return false;
   const index = replica.control.active("peer")?.activated ?? 0;

@@ -70,7 +70,7 @@ export async function retire(
 }
 
 /**
- * Retires the keys of an erasure, of which years of rotations leave thousands. Each batch shares
+ * Retires the keys of an erasure or a restore, of which there may be thousands. Each batch shares
  * its purges, and the caller takes the base backup and publishes the keyring.
  * @param retired - Called for each key.
  * @throws the same errors as `retire`.

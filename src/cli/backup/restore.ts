@@ -215,6 +215,7 @@ export async function restoreCommand(session: Session): Promise<number> {
     ...cutLines(cuts),
     ...restored.map(({ dataDir, keys }) => `restored ${keys} keys into ${dataDir}`),
     `only these KEKs open the data: ${kekIds.join(", ")}`,
+    "Before you give this copy to others, see docs/operations/restore.md#what-a-copy-shares.",
     ...adviceFor(session, restored, cluster),
   ]);
   return 0;

@@ -1,7 +1,9 @@
 /**
  * Turns a replayed state into an independent database. Hazard: the keys from that time may have
  * been retired since, and their KEKs may have leaked. The database therefore gets the current KEKs,
- * and new keys for everything that it writes from now on.
+ * and new keys for everything that it writes from now on. The original may also still be running,
+ * and admits anyone with its peer key, so none of its peer keys may remain in the directory. See
+ * docs/decisions/0530-restored-peer-keys.md.
  * @module
  */
 import type { Cut } from "../../backup/read/plan.ts";
@@ -13,7 +15,7 @@ import { repeatErasures } from "../../key-management/erasure/restored.ts";
 import { register } from "../../key-management/register.ts";
 import { purgeRemovedWrappedKeys } from "../../key-management/removed-wrapped-keys.ts";
 import { KeyRequests } from "../../key-management/requests.ts";
-import { purgeRetiredKeys } from "../../key-management/retirement.ts";
+import { fence, purgeRetiredKeys, retireAll } from "../../key-management/retirement.ts";
 import { Rewrapping } from "../../key-management/rewrap.ts";
 import { Rotation } from "../../key-management/rotation.ts";
 import type { Replica } from "../../replica/replica.ts";
@@ -48,10 +50,30 @@ async function repeatLaterErasures(requests: KeyRequests, { group, erasures, ove
   if (count > 0) source.warn(`group ${group}: the keys of ${count} later erasure(s) are left out`);
 }
 
+async function retireInactivePeerKeys(requests: KeyRequests, { group, overview }: Cut) {
+  const { control, node } = requests.replica;
+  const { source } = overview.reader;
+  const keys = [...control.keys.values()].filter(
+    ({ purpose, state }) => purpose === "peer" && state !== "active" && state !== "retired",
+  );
+  // The original may have completed a rotation that was still in progress at the restored time.
+  for (const { id, activated } of keys)
+    if (activated === 0)
+      await fence(requests, node.random.public(requestBytes).toString("hex"), id);
+  const ids: number[] = keys.map(({ id }) => id);
+  await retireAll(requests, ids, (id) => {
+    checkSignal(source);
+    source.progress(`group ${group}: retiring old peer keys`, (ids.indexOf(id) + 1) / ids.length);
+  });
+}
+
 async function renewKeys(replica: Replica, cut: Cut): Promise<void> {
   const requests = new KeyRequests(replica);
   const { source } = cut.overview.reader;
   const { random } = replica.node;
+  // Retiring thousands of keys later would push the rotation below out of the key history, by which
+  // a node recognizes a restore.
+  await retireInactivePeerKeys(requests, cut);
   await withRetries(source, () => new Rewrapping(requests).adopt(random.public(requestBytes)));
   await repeatLaterErasures(requests, cut);
   // A rotation also does this, but with a time limit.
@@ -60,6 +82,7 @@ async function renewKeys(replica: Replica, cut: Cut): Promise<void> {
   for (const purpose of ["storage", "log", "peer"] as const)
     while ((replica.control.active(purpose)?.created ?? 0) <= cut.index)
       await withRetries(source, () => new Rotation(requests).because("restore", purpose));
+  await retireInactivePeerKeys(requests, cut);
 }
 
 /** On return, all data is in the store. @throws KEK_*, STORE_*, LOG_*. */
@@ -77,5 +100,6 @@ export async function renew(replica: Replica, cut: Cut): Promise<void> {
   await purgeRetiredKeys(replica);
   await purgeRemovedWrappedKeys(replica);
   await flusher.flush();
+  await store.removed();
   assert(store.durable.appliedIndex === log.last, "the store is missing a log entry");
 }
