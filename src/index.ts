@@ -97,7 +97,8 @@ export interface OpenOptions extends Partial<Pick<NodeOptions, SharedOption>> {
   /** Path of the audit log. Default: `audit.jsonl` in `stateDir`. `off`: no audit log. */
   readonly auditLog?: string;
   /**
-   * Erase deleted data from all files within this time: milliseconds, or a string such as `30d`.
+   * Erase deleted data from the data directory and the backup within this time: milliseconds, or a
+   * string such as `30d`.
    */
   readonly eraseWithin?: number | string;
   /** Verify the whole store this often: milliseconds, or a string such as `7d` (the default). */

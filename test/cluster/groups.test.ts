@@ -142,6 +142,8 @@ test("groups: one command erases a tenant in all groups, with one certificate", 
   for (const name of names) await client.set(`tenant:${name}`, "v");
   const output = await erase("--prefix tenant: --wait");
   expect(output).toContain(`deleted ${names.length} keys`);
+  const remains = /not checked: the files and snapshots of etcd.*warning: .*KEKs? local:/s;
+  for (const said of [output, await erase("status")]) expect(said).toMatch(remains);
   for (const name of names) expect(await client.exists(`tenant:${name}`)).toBe(0);
   const file = join(temporaryFolder(), "erased.json");
   await erase(`certificate ${/erasure (\w{32})/.exec(output)?.[1]} --out ${file}`);

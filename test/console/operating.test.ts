@@ -180,5 +180,6 @@ test("encryption: an operator erases a tenant, and gets its certificate", async 
   await root.confirm("erase", "Erase");
   await page.getByRole("button", { name: /^Certificate of/ }).waitFor();
   expect(await rowOf(root, "Erasures", "erased")).toMatch(/\s60\s/);
+  await visitor.sees("Not checked: freed blocks of disks");
   expect(await redis.dbsize()).toBe(30);
 });

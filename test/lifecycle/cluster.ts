@@ -122,7 +122,8 @@ export class Cluster {
       "failure-timeout": failureTimeout,
       "recovery-wait-ms": 0,
     };
-    const ofVersion = node.program === program ? ["old-feature-level", "visible-structure"] : [];
+    const ofVersion =
+      node.program === program ? ["old-feature-level", "visible-structure", "erased-in-etcd"] : [];
     const settings = {
       bind: node.host,
       port: 0,

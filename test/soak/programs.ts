@@ -124,7 +124,7 @@ export const programs: Readonly<Record<string, Program>> = {
   search,
 };
 
-/** Stores the data of a new tenant, and erases it from all files and from the backup. */
+/** Stores the data of a new tenant, and erases it from all nodes and from the backup. */
 export async function eraseTenant(database: Database): Promise<void> {
   const client = await connect(database);
   const prefix = `tenant:${randomUUID()}:`;

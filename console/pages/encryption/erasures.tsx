@@ -3,9 +3,14 @@
  * @module
  */
 import { useEffect, useState } from "preact/hooks";
-import type { Erasure } from "../../../src/proto/strongroom/admin/v1/admin_pb.ts";
+import type {
+  Erasure,
+  GetErasuresResponse,
+} from "../../../src/proto/strongroom/admin/v1/admin_pb.ts";
+import { erasedInEtcd } from "../../../src/servers/admin/doctor/risks.ts";
 import { admin, inGroup } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
+import { sentence } from "../../api/problem.ts";
 import { Button, download, Field, Select } from "../../ui/controls.tsx";
 import { attempt, ChangeDialog, Opener } from "../../ui/dialog.tsx";
 import { count, time } from "../../ui/format.ts";
@@ -79,7 +84,8 @@ function StartErasure({ onDone, onClose }: { onDone: () => void; onClose: () => 
     <ChangeDialog title="Erase keys" verb="Erase" typed="erase" run={run} onClose={onClose}>
       <p>
         All keys with these prefixes are deleted in every database and group, and are then removed
-        from all files. This cannot be undone, not even from a backup.
+        from the nodes and the backup. This cannot be undone, not even by a restore. In a cluster,
+        etcd’s files keep the data until you replace and destroy the KEKs.
       </p>
       <Field
         mono
@@ -128,6 +134,20 @@ function ErasureTable({ erasures }: { erasures: readonly Erasure[] }) {
   );
 }
 
+function Remains({ status: { keksToReplace, unchecked } }: { status: GetErasuresResponse }) {
+  const { what, todo } = erasedInEtcd(keksToReplace);
+  return (
+    <>
+      {unchecked.length > 0 && <p class="muted">Not checked: {unchecked.join("; ")}.</p>}
+      {keksToReplace.length > 0 && (
+        <Banner tone="warn" title={sentence(what)}>
+          <Prose text={sentence(todo)} />
+        </Banner>
+      )}
+    </>
+  );
+}
+
 /** @param props.groupName - Such as "Group 1". Absent if the database has only one group. */
 export function Erasures(props: { group: number | null; groupName: string | undefined }) {
   const { group, groupName } = props;
@@ -140,10 +160,10 @@ export function Erasures(props: { group: number | null; groupName: string | unde
   const isWorking = ({ state }: Erasure) => state !== "erased" && state !== "expiring";
   useEffect(() => setActive(poll.data?.erasures.some(isWorking) === true), [poll.data]);
   const isCertified = (poll.data?.certificate ?? 0) > 0;
-  const files = groupName === undefined ? "No file" : "No file of this group";
+  const nodes = groupName === undefined ? "No node" : "No node of this group";
   const note = isCertified
-    ? `${files} contains data that was deleted before ${time(poll.data?.erasedBeforeMs ?? 0)}.`
-    : "An erasure removes deleted keys from every file, and ends with a signed certificate.";
+    ? `${nodes} stores data that was deleted before ${time(poll.data?.erasedBeforeMs ?? 0)}.`
+    : "An erasure removes deleted keys from the nodes and the backup, and ends with a certificate.";
   const scope = " The counts and states cover only this group; an erasure must end in all of them.";
   return (
     <Card
@@ -166,7 +186,14 @@ export function Erasures(props: { group: number | null; groupName: string | unde
         </>
       }
     >
-      <Loaded poll={poll}>{({ erasures }) => <ErasureTable erasures={erasures} />}</Loaded>
+      <Loaded poll={poll}>
+        {(status) => (
+          <>
+            <ErasureTable erasures={status.erasures} />
+            <Remains status={status} />
+          </>
+        )}
+      </Loaded>
     </Card>
   );
 }

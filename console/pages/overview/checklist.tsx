@@ -16,6 +16,7 @@ const labels: Readonly<Record<RiskName, readonly [fact: string, risk: string]>> 
   "single-kek": ["There is a spare KEK", "no spare KEK"],
   "old-key": ["No data key is older than a year", "a data key older than a year"],
   "plaintext-in-etcd": ["No migration has left plaintext in etcd", "plaintext left in etcd"],
+  "erased-in-etcd": ["No current KEK opens erased data in etcd", "erased data left in etcd"],
   "visible-structure": ["The files hide their structure", "files that show their structure"],
   swap: ["No node can be swapped to an unencrypted disk", "unencrypted swap space"],
   "no-password": ["Clients must authenticate", "access without a password"],
@@ -52,7 +53,12 @@ const needsBackup: readonly string[] = [
   "backup-unchecked",
   "no-drill",
 ];
-const needsKeys: readonly string[] = ["single-kek", "old-key", "plaintext-in-etcd"];
+const needsKeys: readonly string[] = [
+  "single-kek",
+  "old-key",
+  "plaintext-in-etcd",
+  "erased-in-etcd",
+];
 
 interface Verdict {
   readonly tone: Tone;

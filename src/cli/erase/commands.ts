@@ -19,11 +19,12 @@ Examples:
 
 export function addErase(program: Command, context: CliContext, stop: StopRequest): void {
   const command = addTarget(program.command("erase"))
-    .summary("delete keys by their prefix, and erase them from all files and backups")
+    .summary("delete keys by their prefix, and erase them from the nodes and backups")
     .description(
       "Deletes the keys with these prefixes in all databases and all groups. This cannot be " +
         "undone, not even by a restore. An erasure cycle then removes them from the files, and " +
-        "issues a certificate. The application must stop writing these keys first.",
+        "issues a certificate. The application must stop writing these keys first. In a " +
+        "cluster, etcd's files keep the data until you replace and destroy the KEKs.",
     )
     .option("--prefix <text>", "key name prefix, not a pattern (repeatable)", collect)
     .option("--prefix-file <path>", "file with one prefix per line")

@@ -17,6 +17,7 @@ import type { CliContext } from "../context.ts";
 import type { StopRequest } from "../serve/stop.ts";
 import { renderBytes } from "../table.ts";
 import { askGroups, statusOf } from "./groups.ts";
+import { type Remains, renderRemains } from "./status.ts";
 
 /** In order. */
 const states: readonly ErasureState[] = [
@@ -66,7 +67,7 @@ function prefixesOf(context: CliContext, options: Options): Buffer[] {
 }
 
 /** The state of one erasure across all groups. */
-interface Seen {
+interface Seen extends Remains {
   /** The state of the slowest group. */
   readonly state: ErasureState;
   readonly keys: number;
@@ -89,6 +90,12 @@ function seenIn(groups: readonly ErasureStatus[]): Seen {
     problem: waiting.find(({ info }) => info.problem !== "")?.info.problem ?? "",
     expectedMs: Math.max(...found.map(({ info }) => info.expectedMs)),
     slowest: slowest.group,
+    unchecked: [...new Set(found.flatMap(({ group }) => group.unchecked))],
+    // Replacing a KEK before all cycles have ended would wrap the old keys with its successor.
+    keksToReplace:
+      rank(slowest.info) < states.indexOf("expiring")
+        ? []
+        : [...new Set(found.flatMap(({ group }) => group.keksToReplace))],
   };
 }
 
@@ -169,12 +176,12 @@ async function follow(
 
 function outlookOf(id: string, { state, expectedMs, slowest }: Seen): string {
   const fetch = `strongroom erase certificate ${id} --out FILE`;
-  if (state === "erased") return `erased from all files; save the certificate: ${fetch}`;
+  if (state === "erased") return `erased from the nodes; save the certificate: ${fetch}`;
   if (state === "expiring")
     return `erased from the nodes; the old backups expire at about ${renderTime(expectedMs)}`;
   const isLater = state === "deleted" && slowest.deadlineMs > 0;
   const when = isLater ? `by ${renderTime(slowest.nextCycleMs)}` : "now";
-  return `a cycle begins ${when} and erases the keys from the files; then run: ${fetch}`;
+  return `a cycle begins ${when} and erases the keys from the nodes; then run: ${fetch}`;
 }
 
 export async function erase(
@@ -202,9 +209,11 @@ export async function erase(
   );
   (options.json === true ? context.err : context.out)(`erasure ${id}`);
   const seen = await follow(context, options, id, stop);
-  const { state, keys, expectedMs } = seen;
-  print(context, options, { id, state, prefixes: prefixes.length, keys, expectedMs }, () => [
+  const { state, keys, expectedMs, unchecked, keksToReplace } = seen;
+  const result = { id, state, prefixes: prefixes.length, keys, expectedMs };
+  print(context, options, { ...result, unchecked, keksToReplace }, () => [
     `deleted ${keys} ${keys === 1 ? "key" : "keys"}`,
     outlookOf(id, seen),
+    ...renderRemains(seen),
   ]);
 }

@@ -5,6 +5,7 @@
 import { formatDuration } from "../../base/duration.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { ErasureStatus } from "../../replica/api/erasure-api.ts";
+import { erasedInEtcd } from "../../servers/admin/doctor/risks.ts";
 import { print, renderTime } from "../admin/print.ts";
 import type { Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
@@ -15,6 +16,16 @@ function cycleOf({ cycle, step, bytesLeft }: ErasureStatus): string {
   if (cycle === 0) return "none yet";
   const left = bytesLeft > 1 ? `, ${renderBytes(bytesLeft)} left` : "";
   return step === "done" ? `${cycle}, done` : `${cycle}, at step ${step}${left}`;
+}
+
+export type Remains = Pick<ErasureStatus, "unchecked" | "keksToReplace">;
+
+/** Says where erased data may remain, in the words of the certificate and of `health`. */
+export function renderRemains({ unchecked, keksToReplace }: Remains): string[] {
+  const lines = unchecked.map((place) => `not checked: ${place}`);
+  if (keksToReplace.length === 0) return lines;
+  const { what, todo } = erasedInEtcd(keksToReplace);
+  return [...lines, `warning: ${what}: ${todo}`];
 }
 
 function renderGroup(status: ErasureStatus): string[] {
@@ -39,6 +50,7 @@ function renderGroup(status: ErasureStatus): string[] {
   const head = ["erasure", "requested", "prefixes", "keys", "cycle", "state"];
   return [
     ...renderTable(facts),
+    ...renderRemains(status),
     ...(rows.length === 0 ? [] : ["", ...renderTable([head, ...rows])]),
   ];
 }

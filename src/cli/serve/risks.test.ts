@@ -169,3 +169,12 @@ test("risks: visible structure is reported until the files of level 2 have been 
   expect(risks({}, { featureLevel: 3, oldFormatKeys: [1, 2] })).toMatchObject([visible]);
   expect(risks({}, { featureLevel: 3 })).toEqual([]);
 });
+
+test("risks: erased data in etcd is serious if it breaks the promise of --erase-within", () => {
+  const found = (deadlineMs: number, ...keksToReplace: string[]) =>
+    risks({}, { erasure: { deadlineMs, keksToReplace } });
+  expect(brief(found(dayMs, "a"))).toBe("erased-in-etcd serious");
+  expect(brief(found(0, "a"))).toBe("erased-in-etcd advisory");
+  expect(found(0, "a", "b")[0].what).toContain("KEKs a, b");
+  expect(found(dayMs)).toEqual([]);
+});

@@ -15,8 +15,9 @@ import type { CertificateExpiry } from "../../platform/net/expiry.ts";
 import { locateDirectory, type Place } from "../../platform/objects/directory.ts";
 import type { ClusterStatus, NearLimit } from "../../replica/api/api.ts";
 import type { BackupStatus } from "../../replica/api/backup-api.ts";
+import type { ErasureSummary } from "../../replica/api/erasure-api.ts";
 import type { KeyringInfo } from "../../replica/api/key-api.ts";
-import type { Risk } from "../../servers/admin/doctor/risks.ts";
+import { erasedInEtcd, type Risk } from "../../servers/admin/doctor/risks.ts";
 import type { UserDirectory } from "../../state/acl/directory.ts";
 import type { CliContext } from "../context.ts";
 import { isInside } from "../key-file.ts";
@@ -127,6 +128,7 @@ export async function placementRisks(
 /** The parts of a node's state that can change while it runs. */
 export interface RiskFacts {
   readonly nowMs: number;
+  readonly erasure?: Pick<ErasureSummary, "deadlineMs" | "keksToReplace"> | undefined;
   readonly featureLevel: number;
   readonly oldFormatKeys?: readonly number[] | undefined;
   readonly nearLimits?: readonly NearLimit[] | undefined;
@@ -193,6 +195,12 @@ function migrationRisks({ plaintextInEtcd }: RiskFacts): Found {
       todo: "move the log to a new etcd, and wipe the old (docs/operations/plaintext-to-sealed.md)",
     },
   ];
+}
+
+function erasureRisks({ erasure }: RiskFacts): Found {
+  if (erasure === undefined || erasure.keksToReplace.length === 0) return [];
+  const level = erasure.deadlineMs > 0 ? "serious" : "advisory";
+  return [{ name: "erased-in-etcd", level, ...erasedInEtcd(erasure.keksToReplace) }];
 }
 
 function levelRisks({ featureLevel, keyring, clients, oldFormatKeys }: RiskFacts): Found {
@@ -401,6 +409,7 @@ export function risksOf(settings: Settings, placement: readonly Risk[], facts: R
     ...backupRisks(settings, facts),
     ...keyRisks(facts),
     ...migrationRisks(facts),
+    ...erasureRisks(facts),
     ...levelRisks(facts),
     ...limitRisks(facts),
   ].filter((one) => one !== false);

@@ -257,7 +257,8 @@ function riskFacts(
   node: ServedNode,
   redis: RedisServer | null,
 ): RiskFacts {
-  const { backup, cluster, featureLevel, oldFormatKeys, nearLimits } = node.metrics().status;
+  const { backup, cluster, erasure, featureLevel, oldFormatKeys, nearLimits } =
+    node.metrics().status;
   return {
     nowMs: clock.nowMs(),
     featureLevel,
@@ -267,6 +268,7 @@ function riskFacts(
     maySwapInPlaintext: maySwapInPlaintext(disk),
     certificates: usedCertificates.list(),
     backup,
+    erasure,
     plaintextInEtcd: cluster?.plaintextInEtcd,
     clients: redis && { users: redis.users, parameter: (name) => redis.settings.get(name) },
   };

@@ -66,7 +66,7 @@ export const settingTable = {
     min: 1000,
     max: 3650 * dayMs,
     default: undefined,
-    help: "erase deleted data from all nodes and backups within this time, such as 30d",
+    help: "erase deleted data from nodes and backups (not etcd) within this time, such as 30d",
   },
   "scrub-interval": {
     kind: "duration",

@@ -16,6 +16,7 @@ import { type Statement, signedBytes, signStatement } from "./certificate.ts";
 import { plaintextCopies } from "./copies.ts";
 import type { ErasureReplica } from "./erasure-replica.ts";
 import { allGroups, ownGroup } from "./peers.ts";
+import { etcdFiles } from "./remains.ts";
 import { joinSlots, servedSlots } from "./slots.ts";
 import { changeRows } from "./writes.ts";
 
@@ -53,7 +54,7 @@ function uncheckedOf(replica: ErasureReplica, cycle: CycleRow): string[] {
   const { cluster } = replica;
   return [
     ...(hasUnknownBackup(replica) ? ["the backup: the leader runs without --backup"] : []),
-    ...(cluster === null ? [] : ["the files and snapshots of etcd"]),
+    ...(cluster === null ? [] : [etcdFiles]),
     ...(opaqueSince(replica.control) > cycle.index ? [watchFilter] : []),
     ...plaintextCopies(replica),
     "freed blocks of disks, snapshots of volumes, and copies of data directories",

@@ -1,5 +1,5 @@
 /**
- * The cycle that removes deleted data from all of a group's files, by re-encrypting the live data
+ * The cycle that removes deleted data from the files of all nodes, by re-encrypting the live data
  * under new keys and destroying the old ones. The leader runs it. The current step is a replicated
  * row and every step is idempotent, so a new leader can resume it. See
  * docs/decisions/0108-erasure.md.
@@ -139,10 +139,12 @@ const flush: Step = async (replica, cycle) => {
   await atEveryNode(replica, flushCall, machine.appliedIndex);
   const holders = await withHolders(replica, cycle.holders);
   const old = oldKeys(replica, cycle.sinceIndex);
+  // A KEK that a rotation has left out may have wrapped a key that is already retired.
+  const wrapped = [...replica.control.keys.values()].flatMap(({ wrappedKeys }) => wrappedKeys);
   return {
     commitTs: String(lastCommitTs(replica)),
     keys: old.map(({ id }) => id),
-    keks: [...new Set(old.flatMap(({ wrappedKeys }) => wrappedKeys.map(({ kekId }) => kekId)))],
+    keks: [...new Set(wrapped.map(({ kekId }) => kekId))],
     holders,
   };
 };

@@ -22,6 +22,7 @@ import type { ErasureReplica } from "./erasure-replica.ts";
 import { marksOf } from "./marks.ts";
 import { countCall, flushCall } from "./node-steps.ts";
 import { erasureStep, ownGroup } from "./peers.ts";
+import { uncheckedIn } from "./remains.ts";
 import { requireEncryption } from "./schedule.ts";
 import { searchedShare } from "./search.ts";
 import { jobOf, summaryOf } from "./summary.ts";
@@ -58,8 +59,10 @@ const statusCall = definePeerCall(
     const newest = rows.sort((one, other) => one.requestedMs - other.requestedMs).slice(-listedMax);
     const search = erasures.get("search");
     const publicKey = signerOf(replica)?.publicKey ?? "";
+    const cycle = erasures.get("erasure", id)?.cycle ?? summary.certificate;
     return {
       ...summary,
+      unchecked: uncheckedIn(erasures.get("certificate", cycle)),
       group: ownGroup(replica),
       publicKey,
       formerPublicKeys: usedPublicKeys(replica).filter((key) => key !== publicKey),

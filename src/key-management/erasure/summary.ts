@@ -6,6 +6,7 @@ import { firstKeyIds } from "../../control/planning.ts";
 import type { ErasureSummary } from "../../replica/api/erasure-api.ts";
 import { lastCertificate } from "./certify.ts";
 import type { ErasureReplica } from "./erasure-replica.ts";
+import { keksToReplace } from "./remains.ts";
 import { nextCycleMs, periodMs } from "./schedule.ts";
 
 /** Even a very short period leaves time for a restart or a failover. */
@@ -54,5 +55,6 @@ export function summaryOf(replica: ErasureReplica): ErasureSummary {
     open: open.length,
     problem: problemOf(replica),
     late: isLate(replica),
+    keksToReplace: keksToReplace(replica),
   };
 }

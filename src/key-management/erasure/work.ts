@@ -1,5 +1,5 @@
 /**
- * The jobs that drive erasure, which removes deleted data from every file and backup and then
+ * The jobs that drive erasure, which removes deleted data from the nodes and the backup and then
  * certifies that. This file is the entry point of the folder. See docs/operations/erasure.md.
  *
  * `operations.ts` accepts a request, and `marks.ts` replaces its prefixes with MACs. The leader

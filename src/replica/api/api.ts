@@ -100,7 +100,7 @@ export interface NodeOptions extends BucketOptions {
   readonly rotateAfter?: readonly string[];
   /** Rotate the storage key and the log key right after startup. */
   readonly rotateOnStartup?: boolean;
-  /** Erase deleted data from all files within this many milliseconds. Default: only on request. */
+  /** Erase deleted data from all nodes within this many milliseconds. Default: only on request. */
   readonly eraseWithinMs?: number | undefined;
   /**
    * Lock the node if no KEK has been able to unwrap its keys for this many milliseconds. Default:

@@ -84,6 +84,11 @@ export interface ErasureSummary {
   readonly problem: string;
   /** True if a cycle or a certificate is taking longer than the deadline allows. */
   readonly late: boolean;
+  /**
+   * The KEKs that are still in use, although they can decrypt erased data in etcd's files. Empty on
+   * a single node.
+   */
+  readonly keksToReplace: readonly string[];
 }
 
 export interface ErasureStatus extends ErasureSummary {
@@ -99,6 +104,8 @@ export interface ErasureStatus extends ErasureSummary {
   readonly searched: number;
   /** Bytes that the slowest node still has to copy in the step `rewrite`. */
   readonly bytesLeft: number;
+  /** The places that the requested erasure's certificate, or else the last one, does not cover. */
+  readonly unchecked: readonly string[];
   /** At most 1000 entries, oldest first. */
   readonly erasures: readonly ErasureInfo[];
 }

@@ -13,6 +13,7 @@ export const riskAreas = {
   "single-kek": "encryption",
   "old-key": "encryption",
   "plaintext-in-etcd": "encryption",
+  "erased-in-etcd": "encryption",
   "visible-structure": "encryption",
   swap: "encryption",
   "no-password": "access",
@@ -51,3 +52,14 @@ export interface Risk {
 
 /** Returns a node's current risks, except for the accepted ones. */
 export type RiskSource = () => readonly Risk[];
+
+/** The text of the risk `erased-in-etcd`, which `erase` and the console also show. */
+export function erasedInEtcd(kekIds: readonly string[]): Pick<Risk, "what" | "todo"> {
+  const keks = `${kekIds.length === 1 ? "KEK" : "KEKs"} ${kekIds.join(", ")}`;
+  return {
+    what: `erased data may remain in etcd's files, where the current ${keks} can decrypt it`,
+    todo:
+      "replace each such KEK with `strongroom keys rewrap --replace ID --by SPEC`, remove it " +
+      "from the configuration, and destroy it (docs/operations/erasure.md#erasure-in-a-cluster)",
+  };
+}

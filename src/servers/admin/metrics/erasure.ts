@@ -20,7 +20,7 @@ export const erasureFamilies: readonly Family[] = [
   ),
   erasure(
     "erased_before_timestamp_seconds",
-    "Everything deleted before this time has been erased",
+    "Everything deleted before this time has been erased from the nodes",
     (one) => one.erasedBeforeMs / 1000,
   ),
   erasure("cycle", "Number of the most recently started cycle", (one) => one.cycle),
