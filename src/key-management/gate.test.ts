@@ -6,7 +6,9 @@ import { StrongroomError } from "../base/errors.ts";
 import { closeAll, TestCluster } from "../cluster/testing/nodes.ts";
 import { replicaOf } from "../node/restore/testing/rig.ts";
 import { fresh, type TestNode } from "../node/testing/harness.ts";
+import { interceptCall } from "../node/testing/local-peers.ts";
 import { until } from "../platform/testing/wait.ts";
+import { gateCalls } from "./gate.ts";
 import { KeyRequests } from "./requests.ts";
 import { Rotation } from "./rotation.ts";
 import { Providers } from "./testing/providers.ts";
@@ -64,12 +66,13 @@ test("gate: a key that a follower cannot unwrap is never proposed", async () => 
 });
 
 test("gate: a node that declines the check is asked again, and never skipped", async () => {
-  const behind = new StrongroomError("PEER_BEHIND");
-  const calls = vi.spyOn(replicaOf(nodes[0]).node.peers, "atNode").mockRejectedValueOnce(behind);
+  let refusals = 3;
+  interceptCall(replicaOf(nodes[0]).node.peers, gateCalls[0], (send) =>
+    refusals-- > 0 ? Promise.reject(new StrongroomError("PEER_BEHIND")) : send(),
+  );
   expect((await rotate()).changed).toBe(true);
-  calls.mockRejectedValue(behind);
+  refusals = Infinity;
   await expect(rotate()).rejects.toThrow("CONTROL_MEMBER_INCAPABLE");
-  calls.mockRestore();
 });
 
 test("gate: a halted node does not prevent a rotation", async () => {
