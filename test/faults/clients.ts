@@ -4,9 +4,11 @@
  * much longer with each unknown outcome.
  * @module
  */
+
 import { setTimeout as delay } from "node:timers/promises";
 import type { Choices } from "../differential/random.ts";
-import { Client, ServerError } from "../support/resp.ts";
+import { type Client, ServerError } from "../support/resp.ts";
+import { connectTo } from "./cluster.ts";
 import { finalRead, kinds, type Operation } from "./operations.ts";
 
 /** Longer than the nodes look for a leader. */
@@ -36,7 +38,6 @@ interface ClientsOptions {
   /** Keys and values begin with it. */
   readonly marker: string;
   readonly hosts: readonly string[];
-  readonly port: number;
   readonly note: (text: string) => void;
 }
 
@@ -92,7 +93,7 @@ export class Clients {
   }
 
   private connect(host: string): Promise<Client | null> {
-    return Client.open({ host, port: this.options.port }).catch(() => null);
+    return connectTo(host).catch(() => null);
   }
 
   private async perform(
@@ -150,14 +151,14 @@ export class Clients {
    * @throws if no node serves an object.
    */
   async finalHistory(): Promise<string> {
-    const { hosts, port } = this.options;
+    const { hosts } = this.options;
     const unread = new Set(this.objects.keys());
     this.lastSuccessUs = nowUs();
     for (let attempt = 1; unread.size > 0; attempt++) {
       if (attempt > finalAttemptsMax) throw new Error(`no node serves ${[...unread].join(", ")}`);
       if (attempt > 1) await delay(1000);
       for (const [number, host] of hosts.entries()) {
-        const client = await Client.open({ host, port });
+        const client = await connectTo(host);
         const reads = [...this.objects].map(async ([object, kind]) => {
           const outcome = await this.perform(client, number, object, finalRead(kind, object));
           if (outcome === "done") unread.delete(object);

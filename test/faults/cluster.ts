@@ -20,8 +20,11 @@ import { type Service, Services } from "../../scripts/cluster/services.ts";
 import { makeKeyFile } from "../../src/cli/key-file.ts";
 import { systemRandom } from "../../src/platform/crypto/random.ts";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
+import { portSettings } from "../intruders/ports.ts";
+import { Authority } from "../lifecycle/authority.ts";
 import { type Ended, Process } from "../support/process.ts";
 import { commandOf } from "../support/program.ts";
+import { Client } from "../support/resp.ts";
 import type { Network } from "./network.ts";
 import {
   directoryEtcd,
@@ -35,11 +38,23 @@ import {
   nodes,
 } from "./options.ts";
 
-export const clientPort = 6379;
+const clientPort = 6379;
+export const password = "the-password";
 const etcdPorts = { etcd: [2379, 2379, 2379], etcdPeers: [2380, 2380, 2380] };
 const diskMebibytes = { etcd: 1024, node: hasOwnEtcd ? 1280 : 256 };
 
+/** Connects and logs in. If the login fails, the connection is closed. */
+export async function connectTo(host: string): Promise<Client> {
+  const client = await Client.open({ host, port: clientPort });
+  client.send("AUTH", password).then(
+    (reply) => reply === "OK" || client.close(),
+    () => {},
+  );
+  return client;
+}
+
 export class FaultCluster {
+  readonly authority: Authority;
   readonly directory: string;
   protected readonly network: Network;
   private readonly supervisor: Services;
@@ -54,6 +69,8 @@ export class FaultCluster {
     this.directory = directory;
     this.network = network;
     this.supervisor = new Services(directory);
+    this.authority = new Authority(join(directory, "certificates"));
+    for (const name of nodes) this.authority.issue(name, { host: network.address(name) });
     for (const name of [...members, ...nodes]) {
       const size = diskMebibytes[members.includes(name) ? "etcd" : "node"];
       mkdirSync(this.disk(name));
@@ -125,7 +142,10 @@ export class FaultCluster {
     const flags = {
       ...this.directories(name),
       port: clientPort,
+      ...portSettings(this.authority, name, groups.length),
       bind: "*",
+      "admin-bind": "0.0.0.0",
+      requirepass: password,
       "protected-mode": "no",
       "enable-debug-command": "yes",
       // Less than the data, so that nodes also read from their disks.

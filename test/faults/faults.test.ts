@@ -12,7 +12,7 @@ import { Process, root, temporaryFolder } from "../support/server.ts";
 const program = join(root, ".faults/faults");
 
 test("faults: operations are linearizable, nodes are equal, and nothing is in plaintext", {
-  tags: ["etcd", "networks"],
+  tags: ["etcd", "networks", "openssl"],
 }, async () => {
   const script = ["sh", join(root, "scripts/faults.sh"), "--minutes", sized("0.2", "5")];
   const { status, output } = await new Process(script).ended;
@@ -20,7 +20,7 @@ test("faults: operations are linearizable, nodes are equal, and nothing is in pl
 });
 
 test("faults: the same holds for a cluster that runs its own etcd", {
-  tags: ["salvage", "networks"],
+  tags: ["salvage", "networks", "openssl"],
 }, async () => {
   const flags = ["--own-etcd", "--minutes", sized("0.3", "5")];
   const { status, output } = await new Process(["sh", join(root, "scripts/faults.sh"), ...flags])

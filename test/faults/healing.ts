@@ -5,8 +5,8 @@
  * @module
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { Client, type Reply } from "../support/resp.ts";
-import { clientPort, type FaultCluster } from "./cluster.ts";
+import type { Reply } from "../support/resp.ts";
+import { connectTo, type FaultCluster } from "./cluster.ts";
 import type { Network } from "./network.ts";
 import { type Etcd, groups, hasOwnEtcd, homeOf, nodes } from "./options.ts";
 
@@ -18,7 +18,7 @@ const healedMsMax = 180_000;
 
 /** @returns null if the node does not answer. */
 export async function ask(host: string, command: readonly string[]): Promise<Reply> {
-  const client = await Client.open({ host, port: clientPort }).catch(() => null);
+  const client = await connectTo(host).catch(() => null);
   if (client === null) return null;
   const timer = setTimeout(() => client.close(), answerMsMax);
   const reply = await client.send(...command).catch(() => null);
@@ -36,7 +36,8 @@ async function lackOf(hosts: readonly string[]): Promise<string | null> {
     const info = String(await ask(host, ["CLUSTER", "INFO"]));
     const isStandalone = info.includes("cluster support disabled");
     const text = isStandalone ? String(await ask(host, ["INFO", "replication"])) : info;
-    const expected = isStandalone ? "role:master" : "cluster_state:ok";
+    const ofRole = host === masters[0] ? "role:master" : "master_link_status:up";
+    const expected = isStandalone ? ofRole : "cluster_state:ok";
     if (!text.includes(expected)) return `${host} does not say ${expected}`;
   }
   // This write has no key, so every group executes it. The clients store no functions.

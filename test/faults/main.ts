@@ -10,9 +10,10 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Choices } from "../differential/random.ts";
+import { Intruders } from "../intruders/intruders.ts";
 import { storeFilesWith } from "../support/inner-files.ts";
 import { Clients } from "./clients.ts";
-import { clientPort, FaultCluster } from "./cluster.ts";
+import { FaultCluster, password } from "./cluster.ts";
 import { Faults } from "./faults.ts";
 import { checkHealing, checkOutage } from "./healing.ts";
 import { checkLastingFault } from "./lasting.ts";
@@ -38,6 +39,22 @@ const network = await Network.start(["clients", ...members, ...nodes], marker);
 const cluster = new (hasOwnEtcd ? MachineCluster : FaultCluster)(directory, network);
 const faults = new Faults(cluster, network, choices, note);
 const hosts = nodes.map((name) => network.address(name));
+const targets = nodes.map((name) => ({
+  name,
+  host: network.address(name),
+  group: groups.findIndex((names) => names.includes(name)),
+  dataDir: cluster.dataDir(name),
+  stateDir: cluster.stateDir(name),
+}));
+const { authority } = cluster;
+const intruders = new Intruders({ authority, nodes: () => targets, password: () => password });
+
+/** Groups with different users exchange no slots, so several groups revoke only beforehand. */
+async function withRevocations<T>(work: () => Promise<T>): Promise<T> {
+  if (groups.length === 1) return intruders.revokeDuring(work());
+  await intruders.grantAndRevoke();
+  return work();
+}
 
 async function compareGroups(withData = false): Promise<string[]> {
   const addresses = groups.map((names) => names.map((name) => network.address(name)));
@@ -56,22 +73,25 @@ async function loseOneEtcd(number: number): Promise<string[]> {
 /** @returns what went wrong. */
 async function offerCorruption(): Promise<string[]> {
   const { decay } = faults;
-  await decay.strikeBeforeSnapshot();
+  await withRevocations(() => decay.strikeBeforeSnapshot());
   return decay.wrong.length > 0 ? decay.wrong : checkHealing(cluster, network, note);
 }
 
 /** @returns what went wrong. */
 async function round(number: number): Promise<string[]> {
-  const clients = new Clients({ choices, marker, hosts, port: clientPort, note });
-  const wrong = hasOwnEtcd ? await checkLastingFault(cluster, network, number, note) : [];
-  await faults.run(Math.min(endMs, performance.now() + roundMsMax), clients.counts);
+  const clients = new Clients({ choices, marker, hosts, note });
+  const wrong: string[] = [];
+  await withRevocations(async () => {
+    if (hasOwnEtcd) wrong.push(...(await checkLastingFault(cluster, network, number, note)));
+    await faults.run(Math.min(endMs, performance.now() + roundMsMax), clients.counts);
+  });
   note("all faults have ended");
   const results = join(directory, `round-${number}`);
   mkdirSync(results);
   const history = join(results, "history");
   await clients.stop();
   await faults.decayEnded;
-  wrong.push(...faults.decay.wrong);
+  wrong.push(...faults.decay.wrong, ...intruders.wrong);
   if (wrong.length === 0) wrong.push(...(await checkHealing(cluster, network, note)));
   if (wrong.length === 0 && number % 2 === 0) wrong.push(...(await offerCorruption()));
   if (wrong.length === 0 && etcds.length > 1) wrong.push(...(await loseOneEtcd(number)));
@@ -109,6 +129,7 @@ async function findPlaintext(): Promise<string[]> {
   const found = spawnSync("grep", [
     "-rlaF",
     "--exclude=history",
+    "--exclude-dir=certificates",
     "--exclude=*.html",
     ...["-e", marker, "-e", "PRIVATE KEY"],
     directory,
@@ -127,11 +148,14 @@ async function findPlaintext(): Promise<string[]> {
 await cluster.start();
 let wrong = await compareGroups();
 if (wrong.length === 0 && hasOwnEtcd) wrong = await checkHealing(cluster, network, note);
+if (wrong.length === 0) await intruders.start();
 if (wrong.length === 0) note("the cluster is ready");
 const endMs = performance.now() + durationMs;
 for (let n = 1; wrong.length === 0 && performance.now() < endMs; n++) wrong = await round(n);
-wrong.push(...noteErrors(), ...(await findPlaintext()));
-for (const text of wrong) note(`WRONG: ${text}`);
+await intruders.stop();
+note(`intruders: ${intruders.summary}`);
+wrong.push(...intruders.wrong, ...noteErrors(), ...(await findPlaintext()));
+for (const text of new Set(wrong)) note(`WRONG: ${text}`);
 if (wrong.length > 0) note(`seed ${seed}; logs and histories are in ${directory}`);
 await cluster.stop();
 if (wrong.length === 0) rmSync(directory, { recursive: true, force: true });

@@ -3,8 +3,8 @@
  * @module
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { Client, type Reply } from "../support/resp.ts";
-import { clientPort } from "./cluster.ts";
+import type { Reply } from "../support/resp.ts";
+import { connectTo } from "./cluster.ts";
 
 const answerMsMax = 5000;
 /** A digest blocks the node. A second request after a short timeout would only block it longer. */
@@ -20,7 +20,7 @@ interface NodeState {
 
 /** Null if the node does not answer, or applies an entry at the moment. */
 async function nodeState(host: string, withData: boolean): Promise<NodeState | null> {
-  const client = await Client.open({ host, port: clientPort }).catch(() => null);
+  const client = await connectTo(host).catch(() => null);
   if (client === null) return null;
   const timer = setTimeout(() => client.close(), withData ? digestMsMax : answerMsMax);
   try {

@@ -13,6 +13,7 @@ import { coveredBy, Planner, type Step } from "./plan.ts";
 const steps = [
   "migrated:follower",
   "renew-certificates",
+  "change-password",
   "lose-etcd",
   "restore",
   "balance",

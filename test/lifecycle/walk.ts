@@ -2,11 +2,15 @@
  * One walk: a history, a sequence of procedures, and the final checks.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { Choices } from "../differential/random.ts";
+import { Intruders } from "../intruders/intruders.ts";
+import { portSettings } from "../intruders/ports.ts";
+import { program } from "../support/program.ts";
 import type { Size } from "./ballast.ts";
 import { checkCluster, requireAlarm } from "./checks.ts";
-import { Cluster } from "./cluster.ts";
+import { Cluster, type Node } from "./cluster.ts";
 import { histories } from "./histories.ts";
 import { Operator } from "./operator.ts";
 import type { Condition, Step } from "./plan.ts";
@@ -19,6 +23,8 @@ import { Writer } from "./writer.ts";
 
 const passMsPerKey = 0.06;
 const passBytesPerMs = 5000;
+/** A restore may undo a late revocation, and groups with different users exchange no slots. */
+const withoutRevocations = ["restore", "add-group", "balance"];
 
 export const passMsOf = ({ keys, valueBytes }: Size): number =>
   keys * (passMsPerKey + valueBytes / passBytesPerMs);
@@ -48,29 +54,50 @@ async function conclude(operator: Operator): Promise<void> {
   assert.match(await operator.run("health"), /^(the cluster can lose any one machine\n)?no alarm/);
 }
 
+/** Opens all ports for the intruders. Nobody updates the password in a later group's settings. */
+function intruderSettings({ authority, passwords, groups }: Cluster, node: Node): object {
+  if (node.program !== program) return {};
+  const requirepass = passwords.at(node.group === 0 ? 0 : -1);
+  const ports = portSettings(authority, node.name, groups.length);
+  return { ...ports, "admin-bind": node.host, requirepass };
+}
+
 export class Walk {
   readonly site = new Site();
   /** The steps that have begun. */
   readonly steps: Step[] = [];
   private readonly cluster = new Cluster(this.site);
   private readonly writer: Writer;
+  private readonly intruders = new Intruders({
+    authority: this.cluster.authority,
+    nodes: () => this.cluster.nodes,
+    password: () => this.cluster.passwords[0],
+  });
   private readonly seeds: Choices;
 
   constructor(seed: number, size: Size, cacheBytes?: string) {
     this.writer = new Writer(this.cluster, size);
     this.site.passMs = passMsOf(size);
-    if (cacheBytes !== undefined) this.cluster.overrides = () => ({ "cache-bytes": cacheBytes });
+    const cache = cacheBytes === undefined ? {} : { "cache-bytes": cacheBytes };
+    this.cluster.overrides = (node) => ({ ...intruderSettings(this.cluster, node), ...cache });
     this.seeds = new Choices(seed);
   }
 
   take(step: Step): Promise<void> {
-    const procedure = (this.steps.length === 0 ? histories : procedures)[step.name];
+    const { cluster, intruders } = this;
+    const isFirst = this.steps.length === 0;
+    const procedure = (isFirst ? histories : procedures)[step.name];
     this.steps.push(step);
     return this.perform(textOf(step), step.condition, async (operator) => {
       if (step.condition === "node-down") await takeNodeDown(operator);
-      await procedure(operator);
-      await this.cluster.start();
+      if (!isFirst) await intruders.grantAndRevoke();
+      const isQuiet =
+        isFirst || cluster.groups.length > 1 || withoutRevocations.includes(step.name);
+      await (isQuiet ? procedure(operator) : intruders.revokeDuring(procedure(operator)));
+      await cluster.start();
       await checkCluster(operator);
+      intruders.formerPasswords = cluster.passwords.slice(1);
+      if (isFirst) await intruders.start();
     });
   }
 
@@ -89,6 +116,7 @@ export class Walk {
     this.site.note(`=== ${title}`);
     await work(operator);
     this.site.signal.throwIfAborted();
+    assert(this.intruders.wrong.size === 0, [...this.intruders.wrong].join("\n"));
     const seconds = ((performance.now() - beginMs) / 1000).toFixed(1).padStart(5);
     const rate = (ballast.writtenBytes - bytesBefore) / 1000 / (performance.now() - beginMs);
     const ofBallast = ballast.keyCount > 0 ? `, ${rate.toFixed(2)} MB/s` : "";
@@ -98,6 +126,6 @@ export class Walk {
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.site.close(), this.writer.stop()]);
+    await Promise.all([this.site.close(), this.writer.stop(), this.intruders.stop()]);
   }
 }

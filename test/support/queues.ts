@@ -12,9 +12,13 @@ export interface Key {
 }
 
 /** It repeats no request by itself. */
-export function sqsAt(port: number, { id, secret }: Key = { id: "any", secret: "any" }): SQS {
+export function sqsAt(
+  port: number,
+  { id, secret }: Key = { id: "any", secret: "any" },
+  host = "127.0.0.1",
+): SQS {
   return new SQS({
-    endpoint: `http://127.0.0.1:${port}`,
+    endpoint: `http://${host}:${port}`,
     region: "us-east-1",
     credentials: { accessKeyId: id, secretAccessKey: secret },
     useQueueUrlAsEndpoint: false,

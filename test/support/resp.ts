@@ -107,15 +107,19 @@ export class Client {
     socket.on("close", () => this.#end());
   }
 
-  /** With `ca`, the connection uses TLS. */
+  /** With `ca`, the connection uses TLS. @param connectMsMax - 0 for no limit. */
   static open(
     to: { port: number; host?: string; ca?: string } | { path: string },
+    connectMsMax = 0,
   ): Promise<Client> {
     return new Promise((resolve, reject) => {
       const options = { host: "127.0.0.1", ...to };
       const socket: Socket = "ca" in to ? connectTls(options) : connect(options);
       socket.setNoDelay(true);
-      socket.once("ca" in to ? "secureConnect" : "connect", () => resolve(new Client(socket)));
+      socket.setTimeout(connectMsMax, () => socket.destroy(new ConnectionLost("no answer")));
+      socket.once("ca" in to ? "secureConnect" : "connect", () =>
+        resolve(new Client(socket.setTimeout(0))),
+      );
       socket.once("error", reject);
     });
   }

@@ -25,7 +25,7 @@ const host = nodeHost((error) => expect.unreachable(String(error)));
 function serve({ node }: TestNode, dataServer?: RedisServer): RedisServer {
   const calls = { publish() {}, async reportSubscriptions() {}, appliedBy: () => 0 };
   const cluster = node.cluster && ({ view: node.cluster, ...calls } as unknown as ClusterAccess);
-  const settings = { "tls-auth-clients-user": "CN" } as const;
+  const settings = { port: 6379, "tls-auth-clients-user": "CN" } as const;
   const { engine } = node;
   const server = new RedisServer({ engine, cluster, host, commands, settings, dataServer });
   onTestFinished(() => server.close());
