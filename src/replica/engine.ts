@@ -212,6 +212,9 @@ export class GroupEngine implements Engine {
     };
     observers.onChange();
     if (former === undefined) return;
+    // Clients keep using this engine after its store has closed, so the rows must be in memory.
+    void shared.all;
+    void this.slots.rows;
     this.lastKnown = former.known && copyKnown(former.known, this.sharedSettings.names);
     this.setAccessPolicy(former.deps.machine.databases.accesses.policy);
     for (const observer of observers.all) observer.replaced?.(this);

@@ -122,8 +122,8 @@ export class NodeUsers implements UserBarrier {
 
   get isCurrent(): boolean {
     const { cluster, node, log, engine } = this.replica;
-    if (engine.slots.awaitsSetup) return false;
-    return this.directory.isKnown && (cluster === null || (node.peers.leads() && log.mayRead));
+    if (cluster === null) return this.directory.isKnown;
+    return node.peers.leads() && log.mayRead && !engine.slots.awaitsSetup;
   }
 
   async pass(wait: LeaderWait): Promise<StrongroomError | null> {

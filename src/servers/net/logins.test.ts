@@ -283,3 +283,12 @@ test("logins: a group that starts halted admits operators, and all after a skip"
   await leaderOf(nodes);
   expect(await operator("get k")).toBe("$3000");
 });
+
+test("logins: a node that waits for a recovery answers while its store is closed", async () => {
+  const { cluster, leader, follower, server } = await openGroup();
+  const { engine } = follower.node;
+  cluster.group.lose(0);
+  await until(() => follower.node.engine !== engine);
+  await closeAll([leader, follower]);
+  expect(await connect(server)("auth admin", "ping", "get k")).toBe("+OK +PONG -CLUSTERDOWN");
+});
