@@ -11,13 +11,17 @@ import type { Choices } from "../differential/random.ts";
 import type { FaultCluster } from "./cluster.ts";
 import { type Flip, filesBelow, flipBit, holds } from "./flips.ts";
 import { ask } from "./healing.ts";
-import type { Network } from "./network.ts";
+import type { LinkState, Network } from "./network.ts";
 import { groups, hasOwnEtcd, nodes } from "./options.ts";
 import { nodeStates } from "./states.ts";
 
 /** The rest of a round, and the time that a busy machine needs afterwards. */
 const healedMsMax = 270_000;
 const pollMs = 500;
+/** Long enough for a repair to begin, or to give up on its sender. */
+const repairStepMsMax = 60_000;
+/** The time for which the intruders then meet a node with an empty store. */
+const emptyMs = 15_000;
 
 const segment = /\/store\/\d+\.segment$/;
 const manifest = /\/store\/MANIFEST$/;
@@ -52,6 +56,11 @@ const targets: readonly Target[] = [
 
 const isAny = (kinds: readonly RegExp[], path: string): boolean =>
   kinds.some((kind) => kind.test(path));
+
+async function waitFor(isDone: () => boolean): Promise<void> {
+  const endMs = performance.now() + repairStepMsMax;
+  while (!isDone() && performance.now() < endMs) await delay(5);
+}
 
 export class Decay {
   /** What went wrong. */
@@ -94,10 +103,8 @@ export class Decay {
    * because an empty node accepts a corrupted store while the intact one is unavailable.
    */
   async strikeBeforeSnapshot(): Promise<void> {
-    const { cluster, network, choices } = this;
-    const group = choices.of(groups);
-    const roles = await Promise.all(group.map((name) => ask(network.address(name), ["ROLE"])));
-    const [sender, receiver] = group.filter((_, n) => !String(roles[n]).startsWith("master"));
+    const { cluster } = this;
+    const [sender, receiver] = await this.followers();
     this.note(`${receiver}: data directory emptied, so that it needs a snapshot`);
     await this.whileOff(receiver, () => cluster.wipeData(receiver));
     // The sender's scrubber would find an earlier flip while the receiver is starting.
@@ -105,6 +112,32 @@ export class Decay {
     const endMs = performance.now() + healedMsMax;
     while (!existsSync(keys) && performance.now() < endMs) await delay(5);
     await this.heal(sender, this.flip(sender, segment));
+  }
+
+  /** Cuts a follower off from the other nodes once its repair has deleted its store. */
+  async interruptRepair(): Promise<void> {
+    const name = (await this.followers()).find((one) => !this.repaired.has(one));
+    if (name === undefined) return;
+    const setLinks = (state: LinkState): void => {
+      for (const other of nodes) if (other !== name) this.network.link(other, name, state);
+    };
+    const isCopying = (): boolean => existsSync(join(this.cluster.dataDir(name), "incoming"));
+    setLinks({ delayMs: 100 });
+    const flips = this.flip(name, segment);
+    await waitFor(() => isCopying() || !flips.some((flip) => holds(flip, flip.path)));
+    this.note(`${name}: cut off ${isCopying() ? "during" : "without"} a repair`);
+    setLinks({ lossPercent: 100 });
+    await waitFor(() => !isCopying());
+    await delay(emptyMs);
+    setLinks({});
+    await this.heal(name, flips);
+  }
+
+  /** The followers of a random group. */
+  private async followers(): Promise<string[]> {
+    const group = this.choices.of(groups);
+    const roles = await Promise.all(group.map((one) => ask(this.network.address(one), ["ROLE"])));
+    return group.filter((_, n) => !String(roles[n]).startsWith("master"));
   }
 
   private flip(name: string, files: Target["files"], prefix = ""): Flip[] {

@@ -19,7 +19,16 @@ import { checkHealing, checkOutage } from "./healing.ts";
 import { checkLastingFault } from "./lasting.ts";
 import { MachineCluster } from "./machines.ts";
 import { Network, program } from "./network.ts";
-import { durationMs, etcds, groups, hasOwnEtcd, members, nodes, seed } from "./options.ts";
+import {
+  durationMs,
+  etcds,
+  groups,
+  hasDecay,
+  hasOwnEtcd,
+  members,
+  nodes,
+  seed,
+} from "./options.ts";
 import { compareNodes } from "./states.ts";
 
 const roundMsMax = 90_000;
@@ -71,9 +80,11 @@ async function loseOneEtcd(number: number): Promise<string[]> {
 }
 
 /** @returns what went wrong. */
-async function offerCorruption(): Promise<string[]> {
+async function offerCorruption(number: number): Promise<string[]> {
   const { decay } = faults;
-  await withRevocations(() => decay.strikeBeforeSnapshot());
+  await withRevocations(() =>
+    number % 2 === 0 ? decay.strikeBeforeSnapshot() : decay.interruptRepair(),
+  );
   return decay.wrong.length > 0 ? decay.wrong : checkHealing(cluster, network, note);
 }
 
@@ -93,7 +104,7 @@ async function round(number: number): Promise<string[]> {
   await faults.decayEnded;
   wrong.push(...faults.decay.wrong, ...intruders.wrong);
   if (wrong.length === 0) wrong.push(...(await checkHealing(cluster, network, note)));
-  if (wrong.length === 0 && number % 2 === 0) wrong.push(...(await offerCorruption()));
+  if (wrong.length === 0 && hasDecay) wrong.push(...(await offerCorruption(number)));
   if (wrong.length === 0 && etcds.length > 1) wrong.push(...(await loseOneEtcd(number)));
   if (wrong.length === 0) wrong.push(...(await compareGroups()));
   if (wrong.length > 0) return wrong;

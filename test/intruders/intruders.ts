@@ -27,8 +27,8 @@ import {
 const pauseMs = 1000;
 /** The console limits the rate of wrong passwords. */
 const turnsPerConsoleLogin = 10;
-/** A follower relays the first command, and runs the others itself. */
-const accesses = ["GET k", "READONLY", "GET k", "READWRITE", "PUBLISH c m", "ACL USERS"];
+/** A follower runs all but the last command itself. That one may wait for a leader. */
+const accesses = ["ACL USERS", "PUBLISH c m", "READONLY", "GET k", "READWRITE", "GET k"];
 const revocations = ["DELUSER %", "SETUSER % off", "SETUSER % resetpass"];
 
 interface IntrudersOptions {
@@ -46,6 +46,8 @@ interface Grant {
   /** False from the moment at which the revocation is sent. */
   isValid: boolean;
   key?: Key | undefined;
+  /** The names of the nodes that have accepted a credential. */
+  readonly knownAt: Set<string>;
   /** What the user has opened before the revocation, by node name. */
   readonly sessions: Map<string, ConsoleSession | null>;
   readonly clients: Map<string, Client | null>;
@@ -101,12 +103,15 @@ export class Intruders {
   /** Only for a single group, because groups with different users refuse to exchange slots. */
   async revokeDuring<T>(work: Promise<T>): Promise<T> {
     const ended = work.catch(() => {}).then(() => true);
-    while (!(await Promise.race([ended, delay(pauseMs, false)]))) await this.grantAndRevoke();
+    while (!(await Promise.race([ended, delay(100, false)]))) await this.grantAndRevoke(pauseMs);
     return work;
   }
 
-  /** Creates a user, uses its credentials on every node, and revokes them. */
-  async grantAndRevoke(): Promise<void> {
+  /**
+   * Creates a user, uses its credentials on every node, and revokes them.
+   * @param validMs - How long they stay valid, so that a node can fall behind while it knows them.
+   */
+  async grantAndRevoke(validMs = 0): Promise<void> {
     const { authority } = this.options;
     const nodes = this.options.nodes();
     const user = `leaver-${++this.grants}`;
@@ -118,13 +123,14 @@ export class Intruders {
       certificate: { ...this.anonymous, ...files },
       revocation: revocations[this.grants % revocations.length].replace("%", user),
       isValid: true,
+      knownAt: new Set(),
       sessions: new Map(),
       clients: new Map(),
     };
     const node = await this.inAllGroups(`SETUSER ${user} on >${grant.password} ~* &* +@all`);
     if (node !== null) {
       grant.key = await createAccessKey(node, user);
-      const using = Promise.all(nodes.map((one) => this.use(one, grant)));
+      const using = Promise.all([delay(validMs), ...nodes.map((one) => this.use(one, grant))]);
       await (this.timer === null ? using : Promise.race([using, delay(pauseMs)]));
     }
     grant.isValid = false;
@@ -177,6 +183,7 @@ export class Intruders {
       listsQueues(node, key),
       logInToConsole(node, user, password),
     ]);
+    if (byPassword[0] === "OK") grant.knownAt.add(node.name);
     note("password", byPassword);
     note("certificate", byCertificate);
     if (hasQueues) this.unproven.delete("access key");
@@ -219,8 +226,11 @@ export class Intruders {
   }
 
   private async asLeaver(node: Target, kept: Client, turn: number): Promise<unknown> {
-    // A node that is behind knows a recent user, and an old store knows an early one.
-    const grant = this.revoked.at(turn % 4 === 0 ? turn % this.revoked.length : -(turn % 4));
+    // A node that is behind knows the last user that it has accepted, and an old store any other.
+    const grant =
+      turn % 4 === 0
+        ? this.revoked.at((turn / 4) % this.revoked.length)
+        : (this.revoked.findLast(({ knownAt }) => knownAt.has(node.name)) ?? this.revoked.at(-1));
     if (grant === undefined) return;
     const { user, password, revocation } = grant;
     const who = `after ACL ${revocation}, ${node.name} lets its`;
