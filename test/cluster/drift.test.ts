@@ -160,3 +160,18 @@ test("drift: a joining node changes neither the password nor the users", async (
     expect(await restartWith(password), password).toEqual(["real", "app secret"]);
   expect(await restartWith("next")).toEqual(["next", "app secret"]);
 });
+
+test("drift: the configuration of a new group replaces neither password nor users", async () => {
+  const aclfile = join(temporaryFolder(), "users.acl");
+  writeFileSync(aclfile, "user leaver on >leaked ~* +@all\n", { mode: 0o600 });
+  const founder = await serverOf(2, [...backup, "--aclfile", aclfile, "--requirepass", ""]);
+  const logins = ["PASSWORD", "real", "next", "leaver leaked", "app secret"];
+  // At its third start, the node no longer counts as joining.
+  for (const password of ["PASSWORD", "real", "real"]) {
+    founder.flags = [...founder.flags.slice(0, -1), password];
+    await founder.start();
+    const replies = await Promise.all(logins.map((login) => send(founder, `AUTH ${login}`)));
+    expect(logins.filter((_, n) => replies[n] === "OK")).toEqual(["next", "app secret"]);
+    await founder.stop();
+  }
+});
