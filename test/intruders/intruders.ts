@@ -103,15 +103,23 @@ export class Intruders {
   /** Only for a single group, because groups with different users refuse to exchange slots. */
   async revokeDuring<T>(work: Promise<T>): Promise<T> {
     const ended = work.catch(() => {}).then(() => true);
-    while (!(await Promise.race([ended, delay(100, false)]))) await this.grantAndRevoke(pauseMs);
+    // The grants overlap, so a node that falls behind always knows a user who will be revoked.
+    let valid: Grant | null = null;
+    while (!(await Promise.race([ended, delay(pauseMs, false)]))) {
+      const next = await this.grant();
+      await this.revoke(valid);
+      valid = next;
+    }
+    await this.revoke(valid);
     return work;
   }
 
-  /**
-   * Creates a user, uses its credentials on every node, and revokes them.
-   * @param validMs - How long they stay valid, so that a node can fall behind while it knows them.
-   */
-  async grantAndRevoke(validMs = 0): Promise<void> {
+  async grantAndRevoke(): Promise<void> {
+    await this.revoke(await this.grant());
+  }
+
+  /** Creates a user, and uses its credentials on every node. @returns null if that has failed. */
+  private async grant(): Promise<Grant | null> {
     const { authority } = this.options;
     const nodes = this.options.nodes();
     const user = `leaver-${++this.grants}`;
@@ -128,20 +136,26 @@ export class Intruders {
       clients: new Map(),
     };
     const node = await this.inAllGroups(`SETUSER ${user} on >${grant.password} ~* &* +@all`);
-    if (node !== null) {
-      grant.key = await createAccessKey(node, user);
-      const using = Promise.all([delay(validMs), ...nodes.map((one) => this.use(one, grant))]);
-      await (this.timer === null ? using : Promise.race([using, delay(pauseMs)]));
+    if (node === null) {
+      await this.sendWithRetries(`DELUSER ${user}`);
+      return null;
     }
+    grant.key = await createAccessKey(node, user);
+    const using = Promise.all(nodes.map((one) => this.use(one, grant)));
+    await (this.timer === null ? using : Promise.race([using, delay(pauseMs)]));
+    return grant;
+  }
+
+  private async revoke(grant: Grant | null): Promise<void> {
+    if (grant === null) return;
     grant.isValid = false;
-    const isRevoked = await this.revoke(node === null ? `DELUSER ${user}` : grant.revocation);
-    if (node !== null && isRevoked) this.revoked.push(grant);
+    if (await this.sendWithRetries(grant.revocation)) this.revoked.push(grant);
     else closeClients(grant);
     for (const old of this.revoked.slice(0, -revocations.length)) closeClients(old);
   }
 
   /** Unlike a grant, a revocation is safe to repeat. @returns true if it was acknowledged. */
-  private async revoke(line: string): Promise<boolean> {
+  private async sendWithRetries(line: string): Promise<boolean> {
     for (let attempt = 0; attempt < 5; attempt++) {
       if ((await this.inAllGroups(line)) !== null) return true;
       await delay(pauseMs);
