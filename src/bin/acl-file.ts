@@ -10,7 +10,6 @@ import type { Audit } from "../audit/event.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { retry } from "../base/retry.ts";
 import { withTimeout } from "../base/timeout.ts";
-import { waitUntil } from "../base/wait-until.ts";
 import { type Logger, loggableFields } from "../cli/serve/logger.ts";
 import type { Settings } from "../cli/settings/resolve.ts";
 import type { StrongroomNode } from "../node/open.ts";
@@ -20,6 +19,7 @@ import { subjectOfChange } from "../servers/redis/audit.ts";
 import { storedPasswords } from "../servers/redis/config/options.ts";
 import { defaultName } from "../state/acl/directory.ts";
 import { requireClosedGroup } from "./joining.ts";
+import { withKnownUsers } from "./known-users.ts";
 
 interface Logs {
   readonly logger: Logger;
@@ -43,8 +43,15 @@ export async function loadUsers(
 ): Promise<void> {
   const { options } = node.engine.users;
   options.openChannels = file.parameters.get("acl-pubsub-default") === "allchannels";
-  if (aclFile !== undefined) await load(node, aclFile.path, await aclFile.read(), logs);
-  else if (file.users !== "") await load(node, `the user lines of ${file.name}`, file.users, logs);
+  const path = aclFile?.path ?? `the user lines of ${file.name}`;
+  const text = aclFile === undefined ? file.users : await aclFile.read();
+  await withKnownUsers(node, logs.logger, async () => {
+    if (aclFile !== undefined || text !== "") await load(node, path, text, logs);
+    requireStoredPassword(node, file);
+  });
+}
+
+function requireStoredPassword(node: StrongroomNode, file: Settings["file"]): void {
   if (file.passwordDigest === storedPasswords && node.engine.users.isOpen)
     throw new StrongroomError(
       "CONFIG_INVALID",
@@ -53,13 +60,11 @@ export async function loadUsers(
     );
 }
 
-async function load(node: StrongroomNode, path: string, text: string, logs: Logs): Promise<void> {
-  const { logger, audit } = logs;
+async function load(node: StrongroomNode, path: string, text: string, { logger, audit }: Logs) {
   const { users } = node.engine;
   const found = parseFile(path, text, users.options, users.host.sha256);
   if (found.errors.length > 0)
     throw new StrongroomError("ACL_FILE_UNUSABLE", found.errors.slice(0, 10).join(" "));
-  if (!users.isKnown) return loadWhenKnown(node, () => load(node, path, text, logs), logger);
   const { cluster } = node;
   users.fileOwner = cluster?.self.nodeId ?? null;
   // An operator has created an empty file for ACL SAVE.
@@ -95,14 +100,4 @@ async function load(node: StrongroomNode, path: string, text: string, logs: Logs
       "the node cannot store the users from the changed ACL file, and refuses all logins until " +
         "it can",
     );
-}
-
-/** Beside an empty or old store, an unchanged file would look new, and bring back its users. */
-function loadWhenKnown(node: StrongroomNode, loadFile: () => Promise<void>, logger: Logger): void {
-  const { users } = node.engine;
-  users.hasNotedFile = false;
-  logger.warn({}, "the node will check its ACL file for changes once it knows the current users");
-  waitUntil({ scheduler: systemScheduler }, { pollMs: retryMs }, () => users.isKnown)
-    .then(loadFile)
-    .catch((error) => logger.error(loggableFields(error), "the ACL file was not loaded"));
 }

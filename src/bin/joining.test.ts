@@ -11,7 +11,7 @@ test("joining: the marker is removed durably", () =>
   checkSystemCalls(
     async (dataDir) => {
       const disk = new NodeDisk();
-      const node = { engine: { users: { isJoining: true, hasNotedFile: true } } };
+      const node = { engine: { users: { isJoining: true, isKnown: true, hasNotedFile: true } } };
       markJoining(disk, dataDir);
       return () => {
         endJoining(node as StrongroomNode, { "data-dir": dataDir } as Settings);

@@ -5,13 +5,16 @@
  * without a password that the group does not know.
  * @module
  */
+
 import { StrongroomError } from "../base/errors.ts";
 import { waitUntil } from "../base/wait-until.ts";
+import type { Logger } from "../cli/serve/logger.ts";
 import type { Settings } from "../cli/settings/resolve.ts";
 import type { StrongroomNode } from "../node/open.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
 import { systemScheduler } from "../platform/process/scheduler.ts";
 import { joiningPath } from "../replica/api/data-directory.ts";
+import { withKnownUsers } from "./known-users.ts";
 
 /** The founder of a new group may still be storing its settings. */
 const founderWait = { pollMs: 50, deadlineMs: 10_000 };
@@ -31,17 +34,19 @@ export async function beginJoining(
   node: StrongroomNode,
   settings: Settings,
   given: { readonly requirepass?: string; readonly passwordDigest?: string },
+  logger: Logger,
 ): Promise<void> {
   if (node.cluster === null || new NodeDisk().status(joiningPath(settings["data-dir"])) === null)
     return;
   node.engine.users.isJoining = true;
-  if (given.requirepass || given.passwordDigest) await requireClosedGroup(node, "requirepass");
+  if (given.requirepass || given.passwordDigest)
+    await withKnownUsers(node, logger, () => requireClosedGroup(node, "requirepass"));
 }
 
 /** Call afterwards. From the next start on, a changed setting is taken to be deliberate. */
 export function endJoining(node: StrongroomNode, { "data-dir": dataDir }: Settings): void {
-  const { isJoining, hasForeignPassword, hasNotedFile } = node.engine.users;
-  if (!isJoining || hasForeignPassword || !hasNotedFile) return;
+  const { isJoining, isKnown, hasForeignPassword, hasNotedFile } = node.engine.users;
+  if (!isJoining || !isKnown || hasForeignPassword || !hasNotedFile) return;
   const disk = new NodeDisk();
   disk.unlink(joiningPath(dataDir));
   disk.syncDirectory(dataDir);

@@ -124,7 +124,7 @@ export async function listen(
 ): Promise<Listening> {
   const options = redisSettings(settings);
   if (!node.engine.users.isKnown) await node.engine.userBarrier.pass("brief");
-  await beginJoining(node, settings, options);
+  await beginJoining(node, settings, options, logger);
   if (node.cluster?.leads !== false && !node.engine.users.isJoining)
     await shareSettings(node, settings, logger);
   await loadUsers(node, settings, options.aclFile, { logger, audit });

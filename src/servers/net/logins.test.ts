@@ -33,8 +33,8 @@ function serve({ node }: TestNode, dataServer?: RedisServer): RedisServer {
 }
 
 /** @returns a function that sends commands, and returns the first word of each reply. */
-function connect(server: RedisServer, commonName?: string) {
-  const transport = new FakeTransport();
+function connect(server: RedisServer, commonName?: string, address = "127.0.0.1:1") {
+  const transport = Object.assign(new FakeTransport(), { address });
   const certificate = () => (commonName ? { serialNumber: "01", names: () => [commonName] } : null);
   const connection = server.connect(transport, certificate) as Connection;
   transport.connection = connection;
@@ -157,6 +157,25 @@ test("logins: a new password waits for a failover, and never gets WRONGPASS", as
   expect([await valid, await revoked]).toEqual(["+OK $3000", "+OK closed"]);
 });
 
+test("logins: a new certificate waits for a leader, and never gets NOAUTH", async () => {
+  const { leader, server, isolate, reconnect } = await openGroup();
+  isolate();
+  await setUser(leader, "billing", "on &* +@all");
+  const client = connect(server, "billing");
+  expect(await connect(server, "nobody")("hello 3 auth default admin", "ping")).toBe("%7 +PONG");
+  expect(await client("hello 3", "ping")).toBe("-CLUSTERDOWN -CLUSTERDOWN");
+  reconnect();
+  expect(await client("hello 3", "publish c m")).toBe("%7 :0");
+});
+
+test("logins: only current users show that no password is configured", async () => {
+  const { leader, server, isolate } = await openGroup({ isOpen: true });
+  expect(await connect(server)("auth admin")).toBe("-ERR");
+  isolate();
+  await setUser(leader, "default", ">admin");
+  expect(await connect(server)("auth admin")).toBe("-CLUSTERDOWN");
+});
+
 test("logins: a deposed leader that has not noticed it confirms nothing", async () => {
   const { leader, server } = await openGroup();
   const { log } = replicaOf(leader);
@@ -164,7 +183,10 @@ test("logins: a deposed leader that has not noticed it confirms nothing", async 
   const servers = [serve(leader), server];
   const tryAll = () => Promise.all(servers.map((one) => connect(one, "app")("publish c m")));
   expect(await tryAll()).toEqual([":0", ":0"]);
+  const earlier = connect(servers[0], "app");
+  await earlier("readonly", "multi", "readwrite", "auth admin");
   vi.spyOn(log, "barrier").mockReturnValue(new Promise(() => {}));
+  expect(await earlier("exec", "publish c m")).toBe("*2 -CLUSTERDOWN");
   expect(await tryAll()).toEqual(["-CLUSTERDOWN", "-CLUSTERDOWN"]);
 });
 
@@ -253,7 +275,10 @@ test.each([false, true])("logins: a member that halts early asks (open: %s)", as
   const server = serve(await halting(() => cluster.open("c")));
   cluster.peers.unreachable.add("c");
   expect(await connect(server)("auth default guess", "info")).toBe("-CLUSTERDOWN -CLUSTERDOWN");
+  const remote = connect(server, undefined, "192.0.2.1:1");
+  expect(await remote("ping")).toBe("-CLUSTERDOWN");
   reconnect();
+  expect(await remote("auth app old"), "protected mode").toBe(isOpen ? "closed" : "+OK");
   const replies = await connect(server)("ping", "auth app old");
   expect(replies).toBe(isOpen ? "+PONG +OK" : "-NOAUTH +OK");
 });

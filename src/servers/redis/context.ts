@@ -64,7 +64,7 @@ export interface Session {
   user: User;
   authenticated: boolean;
   /** Set until the login has been checked against current users. See `connection/login.ts`. */
-  provisional: { isValid(): boolean } | null;
+  provisional: { decideAgain(): void } | null;
   transaction: Transaction | null;
   watches: WatchToken[];
   /** True if the client was watching keys when the leader changed. Its next EXEC must fail. */

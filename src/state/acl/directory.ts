@@ -119,6 +119,7 @@ export class UserDirectory {
   private rowsDigest: string | null = null;
   /** False while the rows may be empty or arbitrarily old. Every login then needs a credential. */
   isKnown = true;
+  private readonly learning = Promise.withResolvers<void>();
   /** In a cluster: the id of this node, if it has an ACL file. */
   fileOwner: string | null = null;
   /** Set at startup for a node that is new to its group, whose settings must not change users. */
@@ -171,7 +172,13 @@ export class UserDirectory {
   markKnown(): void {
     if (this.isKnown) return;
     this.isKnown = true;
+    this.learning.resolve();
     this.onChange(defaultName);
+  }
+
+  /** Resolves when `isKnown` becomes true, before any login is confirmed. */
+  get becomesKnown(): Promise<void> {
+    return this.learning.promise;
   }
 
   /** All replicated rows, including those that are not users. */

@@ -87,7 +87,8 @@ export class Sessions {
    *   outdated users reject the password.
    */
   async checkPassword(name: string, password: Buffer, source: string | null): Promise<User> {
-    const failure = await this.userBarrier.pass("brief");
+    // A wait that depended on the password would reveal it despite the limit.
+    const failure = await this.userBarrier.pass("failover");
     const { failuresMax, allFailuresMax, windowMs } = sessionLimits;
     const atMs = this.#clock.sinceBootMs();
     this.#failures = this.#failures.filter((one) => atMs - one.atMs < windowMs);

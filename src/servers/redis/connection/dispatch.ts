@@ -219,7 +219,7 @@ export class Dispatcher {
       this.refuse(found.entry, found.text);
       return;
     }
-    if (!isLoginConfirmed && needsConfirmation(server, session, found)) {
+    if (!isLoginConfirmed && needsConfirmation(server, session, found, args)) {
       client.awaitLogin(found, args);
       return;
     }

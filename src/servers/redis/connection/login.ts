@@ -10,10 +10,12 @@
  * See docs/decisions/0510-logins.md.
  * @module
  */
+
 import type { StrongroomError } from "../../../base/errors.ts";
 import { refusalText } from "../../../replica/api/refusal-text.ts";
 import type { LeaderWait } from "../../../replica/api/user-barrier.ts";
 import type { User } from "../../../state/acl/user.ts";
+import type { Args } from "../../../state/commands/args.ts";
 import type { ClientConnection, ServerContext, Session, TableEntry } from "../context.ts";
 import { noLeader } from "./client-relay.ts";
 import { isQueued } from "./command-checks.ts";
@@ -26,11 +28,10 @@ const provisionalCommands = new Set(
   `acl|whoami asking client|capa client|getname client|id client|info client|no-touch client|reply
   client|setinfo client|setname cluster|info cluster|keyslot cluster|myid cluster|myshardid
   cluster|nodes cluster|replicas cluster|shards cluster|slaves cluster|slots command command|count
-  command|docs command|getkeys command|info command|list discard echo info multi ping readonly
+  command|docs command|getkeys command|info command|list discard echo hello info multi ping readonly
   readwrite role select sentinel|ckquorum sentinel|get-master-addr-by-name sentinel|master
-  sentinel|masters sentinel|myid sentinel|replicas sentinel|sentinels sentinel|slaves time`.split(
-    /\s+/,
-  ),
+  sentinel|masters sentinel|myid sentinel|replicas sentinel|sentinels sentinel|slaves
+  time`.split(/\s+/),
 );
 
 /** The error reply if the barrier has failed. */
@@ -57,34 +58,66 @@ export function afterBarrier(
  * @param failure - The result of the barrier.
  */
 export function setLogin(
-  { users }: ServerContext,
+  server: ServerContext,
   client: ClientConnection,
   find: () => User | null,
   failure: StrongroomError | null,
 ): void {
   const { session } = client;
   const user = find();
-  session.user = user ?? users.default;
+  session.user = user ?? server.users.default;
   session.authenticated = user !== null;
-  session.provisional = failure === null ? null : { isValid: () => find()?.name === user?.name };
+  const decideAgain = (): void => {
+    if (find()?.name === user?.name && !session.user.isDeleted)
+      setLogin(server, client, find, null);
+    else client.revoke();
+  };
+  session.provisional = failure === null ? null : { decideAgain };
   client.refresh();
+}
+
+/**
+ * Decides the login of a new connection, which has no command to which an error could be the reply.
+ * Old users cannot show that it is invalid, so in that case the decision waits for current ones.
+ * @param decided - Called once, after the decision.
+ */
+export function loginImplicitly(
+  server: ServerContext,
+  client: ClientConnection,
+  find: () => User | null,
+  decided?: () => void,
+): Promise<void> | undefined {
+  const decide = (failure: StrongroomError | null): void => {
+    const isPostponed = failure !== null && find() === null;
+    setLogin(server, client, find, failure);
+    if (isPostponed) client.session.provisional = { decideAgain: () => decide(null) };
+    else decided?.();
+  };
+  return afterBarrier(server, "brief", decide);
 }
 
 /** Logs a new or reset connection in as "default", if that user needs no password. */
 export function loginByDefault(server: ServerContext, client: ClientConnection) {
   const { users, userBarrier } = server;
   if (userBarrier.isCurrent || (users.isKnown && !users.isOpen)) return undefined;
-  const find = (): User | null => users.anonymous;
-  return afterBarrier(server, "brief", (failure) => setLogin(server, client, find, failure));
+  return loginImplicitly(server, client, () => users.anonymous);
 }
 
 /** True if a command must wait for `confirmLogin`. */
-export function needsConfirmation(server: ServerContext, session: Session, entry: TableEntry) {
+export function needsConfirmation(
+  server: ServerContext,
+  session: Session,
+  entry: TableEntry,
+  args: Args,
+): boolean {
   // A connection without a login is served only for as long as no password is required.
   const isTolerated = !session.authenticated && server.relays && server.users.isOpen;
-  if ((session.provisional === null && !isTolerated) || entry.flags.has("no_auth")) return false;
-  // Neither NOAUTH nor a reply would be justified.
-  if (!session.authenticated && !server.users.isKnown) return true;
+  if (session.provisional === null && !isTolerated) return false;
+  // With fewer arguments, HELLO has no AUTH option.
+  const isGreeting = entry.name === "hello" && args.count < 4;
+  if (entry.flags.has("no_auth") && !isGreeting) return false;
+  // The decision was postponed, so neither NOAUTH nor a reply would be justified.
+  if (!session.authenticated && !isTolerated) return true;
   if (session.transaction !== null && isQueued(entry)) return false;
   return !provisionalCommands.has(entry.name);
 }
@@ -93,14 +126,8 @@ export function needsConfirmation(server: ServerContext, session: Session, entry
 export async function confirmLogin(server: ServerContext, client: ClientConnection) {
   const failure = await server.userBarrier.pass("failover");
   if (failure !== null) return unconfirmedText(failure);
-  decideAgain(client);
+  if (!client.closed) client.session.provisional?.decideAgain();
   return null;
-}
-
-function decideAgain(client: ClientConnection): void {
-  if (client.session.provisional?.isValid() === false) client.revoke();
-  else client.session.provisional = null;
-  client.refresh();
 }
 
 /**
@@ -116,7 +143,7 @@ export function keepUsersCurrent(server: ServerContext): () => void {
       if (client.session.provisional !== null) earlier.set(client, client.session.provisional);
     if ((await server.userBarrier.pass("brief")) !== null) return;
     for (const [client, login] of earlier)
-      if (!client.closed && client.session.provisional === login) decideAgain(client);
+      if (!client.closed && client.session.provisional === login) login?.decideAgain();
   };
   let cancel = server.host.later(refreshMs, refresh);
   return () => cancel();

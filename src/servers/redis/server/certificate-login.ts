@@ -5,7 +5,7 @@
  */
 
 import { describe } from "../client-info.ts";
-import { afterBarrier, loginByDefault, setLogin } from "../connection/login.ts";
+import { loginByDefault, loginImplicitly } from "../connection/login.ts";
 import type { ClientConnection, ServerContext } from "../context.ts";
 
 /** A client's certificate, which an authority of the port has issued. */
@@ -28,15 +28,15 @@ export function loginWithCertificate(
   // User names have one character per byte.
   const names = certificate.names(field).map((name) => Buffer.from(name).toString("latin1"));
   const find = () => names.map((name) => users.enabled(name)).find((one) => one !== null);
-  return afterBarrier(server, "brief", (failure) => {
+  const record = (): void => {
     const user = find();
     const named = user ?? names.map((name) => users.get(name)).find((one) => one !== undefined);
     audit.certificateLogin(client, named, certificate.serialNumber, user !== undefined);
     client.session.usesCertificate = user !== undefined;
-    setLogin(server, client, () => find() ?? users.anonymous, failure);
     if (user !== undefined || names.length === 0) return;
     const refusal = { reason: "tls-cert", context: "toplevel", object: "" } as const;
     const line = describe({ server, client: null }, client);
     server.aclLog.note({ ...refusal, user: names[names.length - 1] }, line, server.nowMs);
-  });
+  };
+  return loginImplicitly(server, client, () => find() ?? users.anonymous, record);
 }

@@ -211,6 +211,8 @@ export class RedisServer implements ConnectionServer {
     this.settings = makeSettings(this, options.settings);
     this.sample();
     announceLeaders(this);
+    const { users } = options.engine;
+    if (!users.isKnown) void users.becomesKnown.then(() => this.protect());
     if (isSentinel) this.serveSentinel();
     else this.serveData();
   }
@@ -249,7 +251,7 @@ export class RedisServer implements ConnectionServer {
       this.stats.rejected++;
       return maxClientsText;
     }
-    if (this.isProtected && !transport.unix && !isLoopbackEndpoint(transport.address)) {
+    if (this.isProtectedFrom(transport)) {
       this.stats.rejected++;
       this.audit.denied(transport.address);
       return protectedText;
@@ -285,8 +287,18 @@ export class RedisServer implements ConnectionServer {
     this.stats.rejected++;
   }
 
+  private isProtectedFrom({ unix, address }: Transport): boolean {
+    return this.isProtected && !unix && !isLoopbackEndpoint(address);
+  }
+
+  /** Applies protected mode to the clients that have connected while the users were unknown. */
+  private protect(): void {
+    for (const client of [...this.clients.values()])
+      if (this.isProtectedFrom(client.transport)) client.kill();
+  }
+
   get isProtected(): boolean {
-    if (!this.users.default.nopass) return false;
+    if (!this.users.isKnown || !this.users.default.nopass) return false;
     return this.dataServer?.isProtected ?? this.settings.get("protected-mode") === "yes";
   }
 

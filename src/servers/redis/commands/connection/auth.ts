@@ -4,12 +4,11 @@
  * @module
  */
 
-import type { StrongroomError } from "../../../../base/errors.ts";
+import { StrongroomError } from "../../../../base/errors.ts";
 import { defaultName } from "../../../../state/acl/directory.ts";
 import { syntaxError } from "../../../../state/commands/errors.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
 import { describe } from "../../client-info.ts";
-import { noLeader } from "../../connection/client-relay.ts";
 import { afterBarrier, setLogin, unconfirmedText } from "../../connection/login.ts";
 import type { Call } from "../../context.ts";
 import { nameWords } from "../../monitor/name-words.ts";
@@ -41,9 +40,10 @@ export function authenticate(call: Call, given: Credentials, reply: () => void) 
   const digest = users.host.sha256(given.password).toString("hex");
   const object = nameWords(given.command, args)[0] ?? given.command;
   const find = () => users.loginWithDigest(username, digest);
+  const isNeedless = (): boolean => given.username === null && users.default.nopass;
   const decide = (failure: StrongroomError | null): void => {
-    if (given.username === null && users.isKnown && users.default.nopass)
-      throw new CommandError(noPassword);
+    if (isNeedless())
+      throw new CommandError(failure === null ? noPassword : unconfirmedText(failure));
     const error = find() === null ? refusalOf(call, failure) : null;
     server.audit.login(client, users.get(username), error);
     if (error !== null) {
@@ -57,10 +57,10 @@ export function authenticate(call: Call, given: Credentials, reply: () => void) 
     setLogin(server, client, find, failure);
     reply();
   };
-  if (!call.isQueued) return afterBarrier(server, find() === null ? "failover" : "brief", decide);
-  // A transaction cannot wait, but it has passed a read barrier unless the client is READONLY.
-  if (client.session.localReads && !userBarrier.isCurrent) throw new CommandError(noLeader);
-  decide(null);
+  const wait = find() === null || isNeedless() ? "failover" : "brief";
+  if (!call.isQueued) return afterBarrier(server, wait, decide);
+  // A transaction cannot wait, and after READONLY it runs without a read barrier.
+  decide(userBarrier.isCurrent ? null : new StrongroomError("CLUSTER_NO_LEADER"));
   return undefined;
 }
 
