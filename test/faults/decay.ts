@@ -123,8 +123,12 @@ export class Decay {
     };
     const isCopying = (): boolean => existsSync(join(this.cluster.dataDir(name), "incoming"));
     setLinks({ delayMs: 100 });
-    const flips = this.flip(name, segment);
-    await waitFor(() => isCopying() || !flips.some((flip) => holds(flip, flip.path)));
+    const flips: Flip[] = [];
+    // A bit in a dead record heals by a compaction instead.
+    for (let attempt = 0; attempt < 5 && !isCopying(); attempt++) {
+      flips.push(...this.flip(name, segment));
+      await waitFor(() => isCopying() || !flips.some((flip) => holds(flip, flip.path)));
+    }
     this.note(`${name}: cut off ${isCopying() ? "during" : "without"} a repair`);
     setLinks({ lossPercent: 100 });
     await waitFor(() => !isCopying());
