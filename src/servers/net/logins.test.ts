@@ -163,8 +163,10 @@ test("logins: a new certificate waits for a leader, and never gets NOAUTH", asyn
   await setUser(leader, "billing", "on &* +@all");
   const client = connect(server, "billing");
   expect(await connect(server, "nobody")("hello 3 auth default admin", "ping")).toBe("%7 +PONG");
-  expect(await client("hello 3", "ping")).toBe("-CLUSTERDOWN -CLUSTERDOWN");
+  const refused = connect(server, "billing");
+  expect(await refused("hello 3", "multi")).toBe("-CLUSTERDOWN -CLUSTERDOWN");
   reconnect();
+  expect(await refused("publish c m"), "the rest of its transaction").toBe("closed");
   expect(await client("hello 3", "publish c m")).toBe("%7 :0");
 });
 
@@ -276,7 +278,7 @@ test.each([false, true])("logins: a member that halts early asks (open: %s)", as
   cluster.peers.unreachable.add("c");
   expect(await connect(server)("auth default guess", "info")).toBe("-CLUSTERDOWN -CLUSTERDOWN");
   const remote = connect(server, undefined, "192.0.2.1:1");
-  expect(await remote("ping")).toBe("-CLUSTERDOWN");
+  expect(await remote("auth app old")).toBe("-CLUSTERDOWN");
   reconnect();
   expect(await remote("auth app old"), "protected mode").toBe(isOpen ? "closed" : "+OK");
   const replies = await connect(server)("ping", "auth app old");

@@ -125,9 +125,15 @@ export function needsConfirmation(
 /** @returns the error for the waiting command, or null. It may close the connection. */
 export async function confirmLogin(server: ServerContext, client: ClientConnection) {
   const failure = await server.userBarrier.pass("failover");
-  if (failure !== null) return unconfirmedText(failure);
-  if (!client.closed) client.session.provisional?.decideAgain();
-  return null;
+  const { session } = client;
+  if (failure === null) {
+    if (!client.closed) session.provisional?.decideAgain();
+    return null;
+  }
+  // A postponed login also refuses SELECT and MULTI, without which the rest must not run.
+  if (session.provisional !== null && !session.authenticated)
+    session.provisional = { decideAgain: () => client.revoke() };
+  return unconfirmedText(failure);
 }
 
 /**
