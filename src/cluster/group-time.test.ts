@@ -98,6 +98,34 @@ test("group time: two clocks that are hours off leave the time to the third", as
 });
 
 test.for([
+  [["a"], 0],
+  [["b", "c"], 9],
+  [["a", "b", "c"], 9],
+] as const)("group time: a lasting step of the clocks %j moves it by %d hours", async (row) => {
+  const [names, hours] = row;
+  const { cluster, aheadMs } = await started("a", "b", "c");
+  await cluster.nodes[0].run("set", "session", "ada", "ex", "1800");
+  for (const name of names) cluster.errorsMs[name] = 9 * hourMs;
+  await pause(1000);
+  expect(await cluster.nodes[0].run("get", "session")).toMatch(hours > 0 ? "UNDECIDED" : "ada");
+  await pause(61_000);
+  const leader = await leaderOf(cluster.nodes);
+  expect(await leader.run("set", "k", "v")).toBe(ok);
+  expect(Math.abs((await aheadMs(leader)) - hours * hourMs)).toBeLessThan(3000);
+});
+
+test("group time: it waits for clocks that were set back, also across a handover", async () => {
+  const { cluster, leader } = await started("a", "b", "c");
+  cluster.setAll(-hourMs - 40_000);
+  await pause(30_000);
+  expect(await leader.run("set", "k", "v")).toMatch("NODE_CLOCK_BEHIND");
+  cluster.group.mayLead = (id) => id === "b";
+  await leader.node.cluster?.resign();
+  await pause(15_000);
+  expect(await cluster.nodes[1].run("set", "k", "v")).toBe(ok);
+});
+
+test.for([
   [36 * dayMs, "NODE_CLOCK_AHEAD"],
   [-2 * hourMs, "NODE_CLOCK_BEHIND"],
 ] as const)("group time: a start with all clocks %d ms off loses nothing", async ([ms, code]) => {

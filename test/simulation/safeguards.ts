@@ -230,7 +230,7 @@ export const safeguards: Readonly<Record<string, readonly Edit[]>> = {
   "clock-plausible": [["replica/propose/clock-vote.ts", "if (runningMs === 0) return", "return"]],
   /** The clock of a follower does not raise the time of the next leader. */
   "follower-clock": [
-    [`${etcd}group/heartbeat.ts`, "this.time?.leaderMs() ?? (", "clock.nowMs() ?? ("],
+    [`${etcd}group/heartbeat.ts`, "max(this.time.leaderMs(),", "max(clock.nowMs(),"],
   ],
   /** A read is not later than a pending write. */
   "read-time": [["replica/read/read-clock.ts", "this.proposer.pendingMs", "Infinity"]],

@@ -254,17 +254,17 @@ export const nodeErrors = {
     what: "the system clock is far ahead of the database's time",
     kept: "no write was accepted, so no key expires too early, and keys without a TTL can be read",
     todo:
-      "correct the clock; if it is right (the node was off for over 35 days, or the data is an " +
-      "old copy), run CONFIG SET clock trusted or start once with --clock trusted",
+      "correct the clock; if it is right, a step of up to a day is accepted after a minute; " +
+      "otherwise run CONFIG SET clock trusted or start once with --clock trusted",
   },
   NODE_CLOCK_BEHIND: {
     retryable: false,
     what: "the system clock is far behind the database's time",
     kept: "no write was accepted, all committed data is intact, and keys without a TTL can be read",
     todo:
-      "correct the clock; if it is right now and was ahead before, either go back to before the " +
-      "jump with `backup restore --time`, or keep the later writes by copying the data to a new " +
-      "database with `import --method scan`",
+      "correct the clock; if it is right now and was ahead before, wait until it is only one " +
+      "hour behind, go back to before the jump with `backup restore --time`, or keep the later " +
+      "writes by copying the data to a new database with `import --method scan`",
   },
   NODE_CLOCK_UNCONFIRMED: {
     retryable: true,
@@ -274,9 +274,11 @@ export const nodeErrors = {
   },
   EXPIRY_UNDECIDED: {
     retryable: true,
-    what: "a key or field is due to expire, but a write that may renew it is waiting for the log",
+    what:
+      "a key or field is due to expire, but a write that may renew it is waiting for the log, " +
+      "or the system clock has jumped",
     kept: "nothing was changed, and other keys can be read",
-    todo: "send the command again; if this lasts, check the disk or etcd",
+    todo: "send the command again; if this lasts, check the clock, the disk and etcd",
   },
   EXPIRY_TIME_UNKNOWN: {
     retryable: true,

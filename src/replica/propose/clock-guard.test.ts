@@ -1,12 +1,12 @@
-// Goal: no entry gets a timestamp that is hours away from the last commit, unless the operator
-// trusts the clock. Idle time, suspend and a night off never cause a refusal. Time never stands
-// still: a lock ends on time, even if the system clock is set back.
+// Goal: no entry gets a timestamp from a clock that has just jumped by hours. Idle time, suspend
+// and a night off never cause a refusal, and a correction ends it without an operator. While
+// writes are accepted, a lock ends on time, even if the system clock is set back.
 // @module-tag virtual-time
 import { expect, test } from "vitest";
 import type { Clock } from "../../base/ports.ts";
 import { openTestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
-import { until } from "../../platform/testing/wait.ts";
+import { pause, until } from "../../platform/testing/wait.ts";
 import { ClockGuard } from "./clock-guard.ts";
 import { clockGapMsMax, clockStepMsMax } from "./clock-vote.ts";
 import { NodeClock } from "./node-clock.ts";
@@ -84,6 +84,81 @@ test("clock: a step of hours is refused until it is reversed", () => {
   }
 });
 
+/** Lets time pass in seconds. @returns how many it took until writes were accepted. */
+function secondsRefused(clock: HandClock, guard: ClockGuard, secondsMax: number): number {
+  let seconds = 0;
+  for (; seconds < secondsMax && !guard.sound; seconds++) clock.pass(1000);
+  return seconds;
+}
+
+test.for([
+  [1.1, 60],
+  [24, 60],
+  [24.1, 600],
+  [-1.1, 360],
+])("clock: a lasting step of %d hours costs %d of 600 seconds", ([hours, seconds]) => {
+  const clock = new HandClock();
+  const { guard } = guardOf(clock);
+  guard.nowMs();
+  clock.wall += Math.round(hours * hourMs);
+  expect(secondsRefused(clock, guard, 600)).toBe(seconds);
+  clock.pass(1000);
+  expect(guard.sound).toBe(seconds < 600);
+});
+
+test("clock: each step has to last its own minute", () => {
+  const clock = new HandClock();
+  const { guard } = guardOf(clock);
+  guard.nowMs();
+  for (const [hours, secondsMax, seconds] of [
+    [9, 50, 50],
+    [-9, 50, 0],
+    [9, 50, 50],
+    [9, 100, 60],
+    [18, 100, 60],
+  ]) {
+    clock.wall += hours * hourMs;
+    expect(secondsRefused(clock, guard, secondsMax)).toBe(seconds);
+  }
+});
+
+test.for([
+  [9, /^-TRYAGAIN .EXPIRY_UNDECIDED/],
+  [72, /^-TRYAGAIN .EXPIRY_UNDECIDED/],
+  [10_000, /ada/],
+] as const)("clock: a step of %d hours deletes no session while it is in doubt", async (row) => {
+  const [hours, reply] = row;
+  const clock = new HandClock();
+  const { node, run } = await openTestNode(new MemoryDisk(), {}, clock);
+  await run("set", "session", "ada", "EX", "1800");
+  await run("set", "week", "long", "EX", "604800");
+  clock.wall += hours * hourMs;
+  await pause(1000);
+  expect(await run("get", "session")).toMatch(reply);
+  expect(await run("get", "week")).toMatch("long");
+  clock.wall -= hours * hourMs;
+  await pause(1000);
+  expect(await run("get", "session")).toMatch("ada");
+  await node.close();
+});
+
+test("clock: while the time stands still, a key is not served beyond its TTL", async () => {
+  const clock = new HandClock();
+  const { node, run } = await openTestNode(new MemoryDisk(), {}, clock);
+  await run("set", "lock", "me", "EX", "10");
+  clock.wall -= 5 * hourMs;
+  for (const reply of ["me", "me", "EXPIRY_UNDECIDED"]) {
+    await pause(10);
+    expect(await run("get", "lock")).toMatch(reply);
+    clock.pass(6000);
+  }
+  // A clock that returns to the true time is no step, however long the time has stood still.
+  clock.pass(3 * hourMs);
+  clock.wall += 5 * hourMs;
+  expect(await run("set", "lock", "you", "NX")).toBe("+OK\r\n");
+  await node.close();
+});
+
 test("clock: a suspend of days is accepted, because the time since boot confirms it", () => {
   const clock = new HandClock();
   const { guard } = guardOf(clock);
@@ -115,7 +190,7 @@ test("clock: a TTL ends on time after a step back, for reads and for writes", as
   const disk = new MemoryDisk();
   const first = await openTestNode(disk, {}, clock);
   const lock = () => first.run("set", "lock", "me", "NX", "PX", "1000");
-  for (const step of [600_000, 1, 5 * hourMs]) {
+  for (const step of [600_000, 1]) {
     expect(await lock()).toBe("+OK\r\n");
     clock.wall -= step;
     clock.pass(500);
@@ -124,10 +199,9 @@ test("clock: a TTL ends on time after a step back, for reads and for writes", as
     clock.pass(600);
     await new Promise((resolve) => setImmediate(resolve));
     expect(await first.run("get", "lock")).toBe("$-1\r\n");
-    if (step < hourMs) expect(await lock()).toBe("+OK\r\n");
+    expect(await lock()).toBe("+OK\r\n");
     clock.pass(1100);
   }
-  clock.wall += 5 * hourMs;
   await first.node.close();
   // The time of a start is before that of the last commit.
   clock.wall -= 600_000;

@@ -3,9 +3,15 @@
  * monotonic clock, and jumps forward only to the time that `clock-vote.ts` determines. Writes are
  * refused while no clock backs it.
  *
- * Hazards: the time never goes back, so only a leader remembers a jump. It must not stop either,
- * because a lock with a TTL of a second would then be held until the clocks had caught up.
- * See docs/decisions/0390-group-time.md.
+ * - The time never goes back, so only a leader remembers a jump.
+ * - While writes are accepted, it never stops, because a lock with a TTL of a second would then be
+ *   held until the clocks had caught up.
+ * - While writes are refused because all clocks are behind, it stands still, so that the refusal
+ *   is shorter than the error.
+ * - While a step is in doubt, the true time may be as late as `latestMs`. Reads of keys that
+ *   expire in between fail, because neither the value nor nil could be taken back.
+ *
+ * See docs/decisions/0390-group-time.md and 0570-corrected-clocks.md.
  * @module
  */
 import type { Alarm } from "../../base/alarm.ts";
@@ -17,7 +23,7 @@ import type {
   ClusterLog,
   GroupTime,
 } from "../../storage/log/cluster-log.ts";
-import { countVotes, hourMs, skewMsMax } from "./clock-vote.ts";
+import { clockGapMsMax, correctionMsMax, countVotes, hourMs, skewMsMax } from "./clock-vote.ts";
 import type { NodeClock } from "./node-clock.ts";
 
 /**
@@ -67,6 +73,10 @@ export class ClockGuard implements Clock, GroupTime {
   private isSettled = false;
   /** Why no clock backs the time, or null if one does. */
   private problem: StrongroomError | null = null;
+  /** The monotonic time since which the time stands still, or null while it runs. */
+  private stoppedAtMs: number | null = null;
+  /** The true time may be later than the group's by this much. */
+  private doubtMs = 0;
   /** True while `problem` is a wait that ends within seconds. */
   private isHeld = false;
   private aloneSinceMs: number | null = null;
@@ -115,7 +125,7 @@ export class ClockGuard implements Clock, GroupTime {
    */
   get latestMs(): number {
     if (!this.isSettled && this.problem !== null) return Infinity;
-    return Math.floor(Math.max(this.baseMs, this.readMs + this.correctionMs));
+    return Math.floor(Math.max(this.baseMs, this.readMs + this.correctionMs) + this.doubtMs);
   }
 
   /** The system clock, corrected by the vote if that has a result. */
@@ -168,7 +178,7 @@ export class ClockGuard implements Clock, GroupTime {
     const wallMs = clock.system.nowMs();
     const leads = log?.leads ?? true;
     const reachedMs = machineMs();
-    const elapsedMs = monotonicMs - this.baseMonotonicMs;
+    const elapsedMs = this.stoppedAtMs === null ? monotonicMs - this.baseMonotonicMs : 0;
     // Without any commit, there is nothing that an earlier time could contradict.
     const continues = reachedMs > 0 && this.baseMs > 0;
     const runningMs = Math.max(reachedMs, continues ? this.baseMs + elapsedMs : 0);
@@ -210,13 +220,13 @@ export class ClockGuard implements Clock, GroupTime {
     if (this.waits(ballot, plausible, runningMs)) this.problem = unconfirmed();
     else this.problem = result.isBacked ? null : refusalOf(implausible[0], own, runningMs);
     if (this.problem !== null) {
-      // Clocks that are all behind can catch up only with a slower time.
-      const latestMs = Math.max(...[...plausible, ...implausible].map((vote) => vote.wallMs));
-      this.correctionMs = Math.min(runningMs, latestMs) - wallMs;
+      this.keepTime([...plausible, ...implausible], runningMs);
       const isNew = before?.code !== this.problem.code && !this.problem.retryable;
       if (isNew) this.deps.alarm("clock", this.problem);
       return;
     }
+    this.stoppedAtMs = null;
+    this.doubtMs = result.pendingStepMs;
     this.correctionMs = Math.abs(medianMs - wallMs) <= ownClockMsMax ? 0 : medianMs - wallMs;
     if (leads && (before !== null || !this.isSettled)) {
       this.dueMs = wallMs + this.correctionMs;
@@ -224,6 +234,18 @@ export class ClockGuard implements Clock, GroupTime {
     }
     this.isSettled ||= runningMs > 0;
     this.reportOutvoted(ballot.delayMs);
+  }
+
+  /** Decides how the time continues while no clock backs it. */
+  private keepTime(votes: readonly ClockVote[], runningMs: number): void {
+    const nowMs = this.baseMonotonicMs;
+    const aheadMs = votes.map(({ wallMs }) => wallMs - runningMs);
+    const stops = this.problem?.code === "NODE_CLOCK_BEHIND" && aheadMs.every((ms) => ms < 0);
+    this.stoppedAtMs = stops ? (this.stoppedAtMs ?? nowMs) : null;
+    this.correctionMs = runningMs + Math.min(0, Math.max(...aheadMs)) - this.readMs;
+    // A clock that not even a start would accept is no reason to doubt the time.
+    const credibleMs = aheadMs.filter((ms) => ms <= clockGapMsMax);
+    this.doubtMs = Math.max(nowMs - (this.stoppedAtMs ?? nowMs), ...credibleMs);
   }
 
   /** True while votes are missing that could change the first result. Sets `isHeld`. */
@@ -271,14 +293,18 @@ function refusalOf(vote: ClockVote, own: ClockVote, runningMs: number): Strongro
   const hours = (Math.abs(vote.wallMs - runningMs) / hourMs).toFixed(1);
   const whose = vote === own ? "the system clock" : "another node's clock";
   const start = `writes are refused: ${whose} is ${hours} hours`;
-  if (vote.wallMs > runningMs)
-    return new StrongroomError(
-      "NODE_CLOCK_AHEAD",
-      `${start} ahead of the database's time; if it is right, run CONFIG SET clock trusted`,
-    );
+  if (vote.wallMs > runningMs) {
+    const remedy =
+      vote.wallMs - runningMs <= correctionMsMax
+        ? "it is accepted within a minute, so correct it now if it is wrong"
+        : "if it is right, run CONFIG SET clock trusted";
+    const detail = `${start} ahead of the database's time; ${remedy}`;
+    return new StrongroomError("NODE_CLOCK_AHEAD", detail);
+  }
   return new StrongroomError(
     "NODE_CLOCK_BEHIND",
-    `${start} behind the database's time; correct it, or if it is right, use ` +
-      "`backup restore --time` or `import --method scan` to move to a new database",
+    `${start} behind the database's time; correct it, or if it is right, wait until it is only ` +
+      "one hour behind, or move to a new database with `backup restore --time` or " +
+      "`import --method scan`",
   );
 }

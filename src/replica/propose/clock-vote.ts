@@ -14,12 +14,17 @@ export const clockStepMsMax = hourMs;
 export const clockGapMsMax = 35 * 24 * hourMs;
 /** Two times that are this close support each other. It allows for a vote's delay. */
 export const skewMsMax = 5000;
+/** A step forward by up to a day is taken for a correction once it has lasted this long. */
+export const correctionWaitMs = 60_000;
+export const correctionMsMax = 24 * hourMs + skewMsMax;
 
 interface Count {
   /** In milliseconds since 1970. It may be before the running time. */
   readonly medianMs: number;
   /** False if no clock supports the median, or if the implausible ones may be right. */
   readonly isBacked: boolean;
+  /** How far the time is about to jump because most clocks have been stepped, or 0. */
+  readonly pendingStepMs: number;
   /** The wall clocks, with this node's first, by whether they may move the time. */
   readonly plausible: readonly ClockVote[];
   readonly implausible: readonly ClockVote[];
@@ -55,5 +60,9 @@ export function countVotes(
   const isBacked =
     plausible.length > implausible.length ||
     plausible.some(({ wallMs }) => Math.abs(wallMs - medianMs) <= skewMsMax);
-  return { medianMs, isBacked, plausible, implausible };
+  const stepsMs = votes
+    .map(({ wallMs }) => wallMs - medianMs)
+    .filter((ms) => ms > clockStepMsMax && ms <= correctionMsMax);
+  const pendingStepMs = 2 * stepsMs.length > votes.length ? Math.max(...stepsMs) : 0;
+  return { medianMs, isBacked, pendingStepMs, plausible, implausible };
 }

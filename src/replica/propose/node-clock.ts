@@ -6,7 +6,7 @@
  */
 import type { Clock } from "../../base/ports.ts";
 import type { ClockVote } from "../../storage/log/cluster-log.ts";
-import { clockStepMsMax } from "./clock-vote.ts";
+import { clockStepMsMax, correctionMsMax, correctionWaitMs } from "./clock-vote.ts";
 
 export class NodeClock implements Clock {
   /** The machine's own clock. */
@@ -20,6 +20,8 @@ export class NodeClock implements Clock {
    * clock is stepped, but not during a suspend.
    */
   private bootedMs: number | null = null;
+  /** The present step forward, if it exceeds an hour, and the monotonic time of its discovery. */
+  private step: { readonly sizeMs: number; readonly sinceMs: number } | null = null;
 
   constructor(system: Clock) {
     this.system = system;
@@ -40,12 +42,21 @@ export class NodeClock implements Clock {
     const stepMs = this.bootedMs === null ? 0 : wallMs - this.sinceBootMs() - this.bootedMs;
     if (Math.abs(stepMs) > clockStepMsMax) this.isConfirmed = false;
     if (this.isConfirmed) return { wallMs, wallState: "confirmed" };
-    return stepMs > clockStepMsMax ? { wallMs, wallState: "stepped" } : { wallMs };
+    if (stepMs <= clockStepMsMax) {
+      this.step = null;
+      return { wallMs };
+    }
+    const nowMs = this.monotonicMs();
+    if (this.step === null || Math.abs(stepMs - this.step.sizeMs) > clockStepMsMax)
+      this.step = { sizeMs: stepMs, sinceMs: nowMs };
+    const isCorrection = stepMs <= correctionMsMax && nowMs - this.step.sinceMs >= correctionWaitMs;
+    return isCorrection ? { wallMs } : { wallMs, wallState: "stepped" };
   }
 
   /** Measures later steps from a plausible reading that has just been taken. */
   accept(wallMs: number): void {
     this.bootedMs = wallMs - this.sinceBootMs();
+    this.step = null;
   }
 
   /** Records that the operator has checked the clock as it is set now. */

@@ -85,8 +85,8 @@ export interface ClockVote {
   /** Milliseconds since 1970. */
   readonly wallMs: number;
   /**
-   * `stepped` if the clock was set forward by more than an hour while the node was running, and
-   * `confirmed` if an operator has checked it.
+   * `stepped` if the clock was set forward by more than an hour while the node was running,
+   * until that counts as a correction. `confirmed` if an operator has checked it.
    */
   readonly wallState?: "stepped" | "confirmed" | undefined;
 }

@@ -48,6 +48,19 @@ function create(time: FakeTime): { heartbeat: Heartbeat; published: () => number
   return { heartbeat, published: () => clockMs };
 }
 
+test("heartbeat: while the group's time stands still, the lease still expires", async () => {
+  const time = new FakeTime();
+  const { heartbeat, published } = create(time);
+  const timeMs = time.wallMs + 7_200_000;
+  heartbeat.time = { timeMs, leaderMs: () => timeMs, vote: () => ({ wallMs: time.wallMs }) };
+  for (let n = 0; n < 3; n++) {
+    await heartbeat.renew();
+    expect([published(), heartbeat.isValid]).toEqual([timeMs, true]);
+    time.pass(validMs);
+    expect(heartbeat.isValid).toBe(false);
+  }
+});
+
 test("heartbeat: a renewal is valid for a while on both clocks", async () => {
   const time = new FakeTime();
   const { heartbeat } = create(time);

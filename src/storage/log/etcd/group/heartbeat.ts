@@ -113,10 +113,11 @@ export class Heartbeat {
    */
   private get clockMs(): number {
     const { clock } = this.deps;
+    // The group's time has its own speed, and may even stand still.
+    if (this.time !== null) return Math.ceil(Math.max(this.time.leaderMs(), this.base.clockMs));
     const elapsedMs = clock.monotonicMs() - this.base.monotonicMs;
     const leastMs = this.base.clockMs + elapsedMs * catchUpSpeed;
-    const usedMs = this.time?.leaderMs() ?? (this.hasStood ? clock.nowMs() : 0);
-    return Math.ceil(Math.max(usedMs, leastMs));
+    return Math.ceil(Math.max(this.hasStood ? clock.nowMs() : 0, leastMs));
   }
 
   /** Call before this node takes over. From then on, its clock is at least `floorMs`. */
