@@ -102,6 +102,7 @@ export async function clusterOf(
       storesMin: settings.copies,
     },
     durable: (member) => peers.atNode(member, durableCall),
+    etcdFreeBytes: () => supervised?.etcdFreeBytes(settings),
     busySigner: new ThreadBusySigner(servers, settings["failure-timeout"], () => home.tls.current),
   });
   const accessChecks = Object.fromEntries(etcds.map(({ name, check }) => [name, check]));

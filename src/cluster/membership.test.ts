@@ -272,9 +272,8 @@ test("membership: a node that cannot register does not fill its memory", async (
   const { group } = cluster;
   await until(() => group.members.size === 2);
   await pause(500);
-  const [, log] = [...group.members] as unknown as { readers: Set<{ next: number }> }[];
-  const [reader] = log?.readers ?? [];
-  expect(reader?.next).toBeLessThan(group.last / 2);
+  const [, log] = [...group.members];
+  expect(log.self.synced).toBeGreaterThan(group.last - 30);
   cluster.peers.unreachable.delete("b");
   nodes.push(await opening);
   await inStep(nodes);

@@ -456,10 +456,6 @@ export class Membership implements ClusterRole {
     return this.leadership.clockFloorMs;
   }
 
-  get knowsOldKey(): boolean {
-    return this.registration.knowsOldKey;
-  }
-
   get migration(): ClusterRole["migration"] {
     return this.slotMigrations?.copies ?? null;
   }

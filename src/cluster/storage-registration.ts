@@ -1,6 +1,6 @@
 /**
  * Registers a follower as the writer of its own store. The registration is a log entry, so the
- * leader proposes it, and the node keeps all changes in memory until it is applied. Hazard: someone
+ * leader proposes it, and the node keeps its changes in memory while they fit. Hazard: someone
  * may start a copy of a data directory. The registry has a later epoch than an old copy and a
  * different salt from a clone, so both are rejected without stopping any other node.
  * @module
@@ -100,8 +100,6 @@ export const registerWriterCall = definePeerCall(
 );
 
 export class StorageRegistration {
-  /** See `ClusterRole`. */
-  knowsOldKey = false;
   private readonly replica: Replica;
   private readonly log: ClusterLog;
   /** Planned, but perhaps not registered yet. An unanswered request is repeated unchanged. */
@@ -165,7 +163,6 @@ export class StorageRegistration {
       const isOld = isStrongroomError(error, ...this.passing);
       if (!isStrongroomError(error) || (!isOld && isStrongroomError(error, ...finalRefusals)))
         throw error;
-      this.knowsOldKey = isOld;
       if (isStrongroomError(error, "CONTROL_KEY_NOT_ACTIVE")) this.replaced = dek;
       if (isOld) this.planned = null;
       else if (!error.retryable) this.report(error);

@@ -5,6 +5,7 @@
  */
 
 import type { StrongroomError } from "../base/errors.ts";
+import { unflushedBytesFor } from "../base/memory-budget.ts";
 import { refusalText } from "./api/refusal-text.ts";
 import type { ApplyObserver } from "./apply/apply-loop.ts";
 import { fetchForEntry } from "./apply/entry-fetch.ts";
@@ -77,26 +78,36 @@ export class ApplyHooks implements ApplyObserver {
   }
 
   private get mustWait(): boolean {
-    const { state, flusher, storageKeys } = this.replica;
-    if (!state.isServing || !flusher.backpressure) return false;
-    return storageKeys.mayWrite || this.awaitsRegistration;
-  }
-
-  /** Without a leader, or with an old key, this node must read further before it can register. */
-  private get awaitsRegistration(): boolean {
-    const { cluster, clusterRole, isBehindKeyring } = this.replica;
-    const leader = cluster?.leader ?? null;
-    const isOther = leader?.alive === true && leader.incarnation !== cluster?.self.incarnation;
-    return isOther && !clusterRole.knowsOldKey && !isBehindKeyring;
+    const { state, flusher, cluster, storageKeys, node } = this.replica;
+    const isFull = flusher.pinnedBytes > unflushedBytesFor(node.settings.memoryBytes);
+    if (!isFull && !flusher.backpressure) return false;
+    if (state.isStopping || state.haltedBy !== null) return false;
+    // A single node replays only what was in its memory before.
+    if (cluster === null) return state.isServing && storageKeys.mayWrite;
+    return storageKeys.mayWrite || storageKeys.needed !== 0;
   }
 
   private async untilRoom(): Promise<void> {
-    const { state, flusher, node } = this.replica;
-    while (this.mustWait && state.isRunning) {
-      // The node may have been registered in the meantime.
-      flusher.tick();
+    const { flusher, storageKeys, node } = this.replica;
+    if (!storageKeys.mayWrite) this.waiveRegistration();
+    while (this.mustWait) {
+      flusher.tick(true);
       await node.scheduler.delay(1);
     }
+  }
+
+  /**
+   * A registration needs a leader and the current keyring, which may both depend on the rest of
+   * this replay. Hazard: a store that was written under a retired key does not open again.
+   * @throws NODE_RESYNC_NEEDED.
+   */
+  private waiveRegistration(): void {
+    const { storageKeys, entryGuard, node } = this.replica;
+    const { keys, appliedIndex } = node.keeper.document;
+    for (const [keyId, { purpose, state }] of keys)
+      if (purpose === "storage" && state === "retired" && keyId >= storageKeys.needed)
+        throw entryGuard.resync(appliedIndex, `the replay needs key ${keyId}, which is retired`);
+    storageKeys.waiveRegistration();
   }
 
   halted(error: StrongroomError): void {

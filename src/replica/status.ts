@@ -35,7 +35,7 @@ interface StatusSource {
     "build" | "keeper" | "primitives" | "keystore" | "kekSet" | "trust" | "version"
   >;
   readonly executor: { readonly waiting: boolean };
-  readonly storageKeys: { readonly mayWrite: boolean };
+  readonly storageKeys: { readonly mayWrite: boolean; readonly writesUnregistered: boolean };
   readonly engine: Pick<Engine, "known" | "hasCaughtUp">;
   readonly machine: StateMachine;
   readonly applier: ApplyLoop;
@@ -159,7 +159,8 @@ export const statusCall = definePeerCall(
 /** The reason why the node cannot encrypt its data, or null if it can. */
 export function incapacityOf({ node, executor, storageKeys }: StatusSource) {
   if (node.kekSet.keks.length === 0) return "no KEK is configured";
-  if (!storageKeys.mayWrite) return "it has not registered as a writer yet";
+  if (!storageKeys.mayWrite || storageKeys.writesUnregistered)
+    return "it has not registered as a writer yet";
   return executor.waiting ? "it is waiting for a KEK or for disk space" : null;
 }
 

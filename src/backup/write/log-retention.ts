@@ -13,8 +13,8 @@ import type { Capture } from "./capture.ts";
 const retentionBytesDefault = 2 ** 30;
 /** A backup that lags by no more than this is healthy, because the in-memory copies cover it. */
 const workingLagMsMax = 2000;
-/** Once a quarter of etcd's quota is used, the leader leaves slow nodes behind. */
-const etcdShareMax = 0.2;
+/** The backup gives way before the leader leaves slow nodes behind. */
+const retainedShareMax = 0.8;
 /** The minimum free space, in multiples of the disk reserve that ordinary writes must not use. */
 const freeReservesMin = 2;
 
@@ -92,7 +92,7 @@ export class LogRetention {
     const { cluster } = this.replica;
     if (this.bytes > this.bytesMax && !this.works) return "the log has outgrown --backup-hold";
     if (cluster === null) return this.isDiskShort ? "the disk is low on space" : null;
-    return cluster.space.usedShare >= etcdShareMax ? "etcd is low on space" : null;
+    return cluster.space.retainedShare >= retainedShareMax ? "etcd is low on space" : null;
   }
 
   /**

@@ -278,7 +278,7 @@ test("backup: the log retains entries that are not uploaded, until etcd runs sho
   await leader.node.checkpoint();
   await cluster.group.leader?.truncate((cluster.group.last + 1) as LogIndex);
   expect(cluster.group.first).toBeLessThanOrEqual(needed);
-  Object.assign(cluster.group.leader?.space ?? {}, { usedShare: 0.2 });
+  Object.assign(cluster.group.leader?.space ?? {}, { retainedShare: 0.8 });
   await until(() => cluster.group.first > needed);
   destination.fault = () => null;
 });

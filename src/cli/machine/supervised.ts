@@ -14,6 +14,7 @@ import { systemDeps } from "../../crypto/kek/deps.ts";
 import { openKek } from "../../crypto/kek/open.ts";
 import { attachToNewLog } from "../../node/convert.ts";
 import { type NodeDeps, type StrongroomNode, withStoppedNode } from "../../node/open.ts";
+import { isSystemError } from "../../platform/disk/path-errors.ts";
 import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
 import { keyringGroup } from "../../replica/api/data-directory.ts";
@@ -28,6 +29,7 @@ import type { ClusterRoot } from "../../storage/log/cluster-log.ts";
 import { progressLines } from "../cluster/recover.ts";
 import type { CliContext } from "../context.ts";
 import type { StopRequest } from "../serve/stop.ts";
+import { etcdDirOf } from "../settings/cluster.ts";
 import { settingsOf } from "../settings/read.ts";
 import type { Settings } from "../settings/resolve.ts";
 import { EtcdConnections } from "./etcd-connections.ts";
@@ -125,6 +127,17 @@ export class Supervised {
     await this.ready();
     await this.stop.requested;
     throw new StrongroomError("NODE_STOPPING");
+  }
+
+  /** The free space beside etcd's files, or undefined while their volume does not report it. */
+  etcdFreeBytes(settings: Settings): number | undefined {
+    try {
+      return this.context.disk.freeBytes(etcdDirOf(settings));
+    } catch (error) {
+      // The supervisor reports a member that has lost its directory.
+      if (!isSystemError(error)) throw error;
+      return undefined;
+    }
   }
 
   /** `ClusterParts.machine`. */

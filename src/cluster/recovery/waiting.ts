@@ -137,7 +137,7 @@ export class Waiting {
       const seen = await recovery.inspect();
       if (seen.isLost !== isLost) return null;
       this.logSince = seen.since;
-      // Entries from a closed log are applied only in memory, so if that log is gone, only the
+      // Entries from a closed log are rarely flushed, and if that log is gone, only the
       // store's state is valid.
       const isUnflushed = replica.machine.appliedIndex > replica.store.durable.appliedIndex;
       if (isUnflushed && this.logMatch !== "continues") return "reopen";

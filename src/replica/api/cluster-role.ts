@@ -21,8 +21,6 @@ export interface ClusterRole {
   readonly logSince: number;
   /** Lower limit for the time of new entries, in milliseconds since 1970. */
   readonly clockFloorMs: number;
-  /** True if the leader refused to register this node, which must apply a key change first. */
-  readonly knowsOldKey: boolean;
   /** The slot migration that this node is running, or null if there is none. */
   readonly migration: { readonly scannedShare: number } | null;
   /** Closes the replica and opens a new one. Resolves once the node has joined again. */
@@ -39,7 +37,6 @@ export const noClusterRole: ClusterRole = {
   joinsAt: 0,
   logSince: 0,
   clockFloorMs: 0,
-  knowsOldKey: false,
   migration: null,
   reopen: () => Promise.resolve(),
   registerStore: () => Promise.resolve(),

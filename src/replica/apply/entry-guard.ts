@@ -203,7 +203,8 @@ export class EntryGuard {
     return new StrongroomError("NODE_ENTRY_FAILED", detail);
   }
 
-  private resync(copyFrom: number, detail: string): StrongroomError {
+  /** The error that makes this node reopen its group. See `copyFrom`. */
+  resync(copyFrom: number, detail: string): StrongroomError {
     this.copyFrom = copyFrom;
     return new StrongroomError("NODE_RESYNC_NEEDED", detail);
   }

@@ -156,8 +156,8 @@ export class Flusher implements FrozenEntryObserver {
     deps.databases.resident.watchFreeze(this);
   }
 
-  /** Starts a flush if one is due. Called after entries and by a timer. */
-  tick(): void {
+  /** Starts a flush if one is due or awaited. Called after entries and by a timer. */
+  tick(isAwaited = false): void {
     if (this.under !== null || this.stopped || !this.deps.mayFlush()) return;
     const { databases, limits, clock } = this.deps;
     const { resident } = databases;
@@ -171,7 +171,7 @@ export class Flusher implements FrozenEntryObserver {
     const most = defers ? this.room : this.flushBytes;
     const behindBytes = this.deps.appliedBytes() - this.frozenAtBytes;
     const due = resident.dirtyBytes >= most || behindBytes >= this.flushBytes * deferredBytesFactor;
-    if (!due && !this.deps.hurried()) {
+    if (!due && !isAwaited && !this.deps.hurried()) {
       const now = clock.monotonicMs();
       if (this.oldestDirtyMs === 0) this.oldestDirtyMs = now;
       const intervalMs = limits.flushIntervalMs * (defers ? deferredTimeFactor : 1);

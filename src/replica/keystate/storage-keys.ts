@@ -1,7 +1,8 @@
 /**
  * Gives the store its keys: the active storage key, and subkeys and MAC keys of every key that the
  * node holds. New segments use the epoch of this incarnation, whose registration is durable before
- * them.
+ * them. Only a long replay writes without one. Its nonces are still unique, because every segment
+ * has its own random salt and subkey. See docs/decisions/0540-long-replays.md.
  * @module
  */
 
@@ -11,6 +12,8 @@ import type { ControlState } from "../../control/state.ts";
 import type { Keystore } from "../../crypto/keystore.ts";
 import type { WrappedKey } from "../../formats/codec/wrapped-keys.ts";
 import type { StorageKeys } from "../../storage/store/store.ts";
+
+const unregisteredEpoch = 1;
 
 export class StorageKeyProvider implements StorageKeys {
   /** Null while the store is being opened, during which nothing is written. */
@@ -25,6 +28,7 @@ export class StorageKeyProvider implements StorageKeys {
   private readonly node16: number;
   /** The epoch of this incarnation under each storage key. */
   private readonly epochs = new Map<number, number>();
+  private isWaived = false;
 
   constructor(keystore: Keystore, group: number, node16: number, refusesPlaintext: boolean) {
     this.keystore = keystore;
@@ -38,6 +42,15 @@ export class StorageKeyProvider implements StorageKeys {
     this.epochs.set(keyId, epoch);
   }
 
+  /** From now on, the store uses the active key whenever it has no usable registration. */
+  waiveRegistration(): void {
+    this.isWaived = true;
+  }
+
+  get writesUnregistered(): boolean {
+    return this.isWaived && this.usable === null;
+  }
+
   /**
    * The key for new segments. After a rotation by another node, the previous key is used until this
    * node is registered under the new one.
@@ -47,6 +60,7 @@ export class StorageKeyProvider implements StorageKeys {
     const { node16 } = this;
     const seals = this.refusesPlaintext || (this.state?.storageCutover ?? 0) > 0;
     if (!seals) return { keyId: 0, node16, epoch: 1 };
+    if (this.writesUnregistered) return { keyId: this.needed, node16, epoch: unregisteredEpoch };
     const keyId = this.usable;
     const epoch = keyId === null ? undefined : this.epochs.get(keyId);
     if (keyId === null || epoch === undefined)
@@ -72,9 +86,9 @@ export class StorageKeyProvider implements StorageKeys {
     return open.at(-1) ?? null;
   }
 
-  /** False until this node is registered, unless the database has no keys. */
+  /** False until this node is registered, unless that is waived or the database has no keys. */
   get mayWrite(): boolean {
-    return this.needed === 0 ? !this.refusesPlaintext : this.usable !== null;
+    return this.needed === 0 ? !this.refusesPlaintext : this.isWaived || this.usable !== null;
   }
 
   get opaque(): boolean {

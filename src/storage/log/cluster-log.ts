@@ -45,6 +45,8 @@ export interface IndexReport {
 export interface LogSpace {
   /** Fraction of the quota in use, from 0 to 1. */
   readonly usedShare: number;
+  /** At 1, the quota or the disks allow no more entries to be kept for nodes that lag. */
+  readonly retainedShare: number;
   /** True while the storage refuses all writes, including renewals. */
   readonly isFull: boolean;
   /** Bytes that the leader may still append for clients. At 0 or below, their writes must wait. */

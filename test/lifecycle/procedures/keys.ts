@@ -14,6 +14,7 @@ import { restartAll } from "./machines.ts";
 import { failOne, fileOf, joinMachine } from "./own-etcd.ts";
 
 const needsAll = /KEY_NODE_DOWN/;
+const missedWrites = 200;
 const keyringAt = async (node: Node) => (await adminOf(node).status()).keyring;
 
 /** Waits until the keyring of every running node in a group passes a test. */
@@ -52,6 +53,27 @@ async function replaceKeys(operator: Operator, purposes: readonly Purpose[], lin
 
 export async function rotate(operator: Operator, purpose: Purpose): Promise<void> {
   await replaceKeys(operator, [purpose], `keys rotate ${purpose}`);
+}
+
+/** A node misses many writes and a rotation of each key, and returns with its old directory. */
+export async function longAbsence(operator: Operator): Promise<void> {
+  const { cluster, choices, writer } = operator;
+  const absent = cluster.stopped.at(0) ?? (await operator.pick());
+  if (cluster.stopped.length === 0) await cluster.kill([absent]);
+  await cluster.leaderOf(absent.group);
+  for (const purpose of ["storage", "log", "peer"] as const) {
+    const wanted = writer.acknowledged + missedWrites;
+    await cluster.site.eventually("the writes continue", async () =>
+      assert(writer.acknowledged >= wanted, `${writer.acknowledged} of ${wanted} writes`),
+    );
+    await rotate(operator, purpose);
+  }
+  // After a power failure, the node finds no leader.
+  if (choices.once(2)) await cluster.kill(cluster.running);
+  const returning = cluster.stopped;
+  for (const node of returning) cluster.launch(node);
+  await operator.mayCrash(absent);
+  await cluster.start(returning);
 }
 
 /** A key that is neither active nor retired. If there is none, a rotation produces one. */

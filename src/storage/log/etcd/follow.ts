@@ -49,7 +49,8 @@ const retryMs = 50;
  */
 const pageBytes = 4 << 20;
 const firstPageKeys = 16;
-const pageKeysMax = 2000;
+/** etcd limits a page only by its keys, and each of the next entries may have a mebibyte. */
+const pageKeysMax = 32;
 
 interface Delivered extends Held {
   readonly entry: Buffer;
@@ -167,7 +168,6 @@ export class Follower {
       }
       const wanted = pageBytes >> this.timeout.doublings;
       const fitting = Math.floor((wanted * page.length) / Math.max(1, bytes));
-      // The next entries may be much larger than these.
       limit = Math.min(pageKeysMax, 4 * page.length, Math.max(1, fitting));
     }
   }

@@ -61,3 +61,13 @@ test("log: a reader does not skip an entry that has disappeared", async () => {
   expect(await etcd.outcomeOf(reader.next())).toMatchObject({ value: { index: 2 } });
   expect(await etcd.outcomeOf(reader.next())).toBe("LOG_TRUNCATED");
 });
+
+test("log: a page stays small after small entries, because large ones may follow", async () => {
+  const etcd = new ModelEtcd();
+  for (let index = 4; index <= 500; index++) etcd.put(keys.entry(index), "\0entry");
+  const { log } = await logOn(etcd);
+  const limits: number[] = [];
+  etcd.before = ({ success: [one] }) => one.kind === "get" && limits.push(one.limit);
+  expect(await Array.fromAsync(log.follow(2 as LogIndex, log.last))).toHaveLength(499);
+  expect(Math.max(...limits)).toBe(32);
+});

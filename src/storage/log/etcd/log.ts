@@ -53,6 +53,7 @@ interface EtcdLogOptions {
   readonly durable: (member: Member) => Promise<LogIndex>;
   readonly admission: Admission;
   readonly busySigner?: BusySigner;
+  readonly etcdFreeBytes?: () => number | undefined;
 }
 
 /** How long a stopping node waits for its appends and for etcd. */
@@ -248,6 +249,7 @@ export class EtcdLog implements ClusterLog {
     const route = new AppendRoute(this.channels.append, this.options.clock);
     for (let round = 0; !this.stopped; round++) {
       const { leads } = this;
+      this.heartbeat.etcdFreeBytes = this.options.etcdFreeBytes?.();
       if (space.isFull) await unlessRefused(space.rescue());
       if (leads) await unlessRefused(truncator.removeSilent());
       if (leads) await truncator.run(space.pressed);

@@ -39,6 +39,8 @@ export interface EtcdRootOptions {
   readonly durable?: (member: Member) => Promise<LogIndex>;
   /** Without it, a request that blocks the leader for longer than `validMs` causes a failover. */
   readonly busySigner?: BusySigner;
+  /** Measures the volume of this machine's own etcd member. Undefined means unknown. */
+  readonly etcdFreeBytes?: () => number | undefined;
 }
 
 const printable = /^[\x20-\x7e]{1,255}$/;

@@ -252,6 +252,7 @@ let incarnations = 0;
 export class SharedLog implements ClusterLog {
   readonly space = {
     usedShare: 0,
+    retainedShare: 0,
     isFull: false,
     roomBytes: Number.POSITIVE_INFINITY,
     requestBytesMax: Number.POSITIVE_INFINITY,

@@ -23,6 +23,8 @@ export interface LivenessRecord extends LocalMember {
   /** Absent in a record that 1.0.0-rc.1 or rc.2 has left in etcd. */
   readonly vote?: ClockVote | undefined;
   readonly index?: IndexReport | undefined;
+  /** The free space on the volume of this machine's own etcd member, if it has one. */
+  readonly etcdFreeBytes?: number | undefined;
 }
 
 type LivenessVerdict = "valid" | "invalid" | "unsigned";

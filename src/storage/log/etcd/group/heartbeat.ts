@@ -62,6 +62,8 @@ export class Heartbeat {
   waits = false;
   /** See `ClusterLog.reportIndex`. */
   index: (() => IndexReport) | null = null;
+  /** See `LivenessRecord`. */
+  etcdFreeBytes: number | undefined;
   /** Lower limit for the clock of this node when it took over, in milliseconds since 1970. */
   floorMs = 0;
   /** See `ClusterLog.continueClock`. */
@@ -165,7 +167,8 @@ export class Heartbeat {
     const key = keys.liveness(this.incarnation);
     const index = this.index?.();
     const vote = this.time?.vote() ?? { wallMs: Math.floor(wallMs) };
-    const value = encodeLiveness(key, { ...self, validMs, clockMs, vote, index }, livenessKeys);
+    const reports = { vote, index, etcdFreeBytes: this.etcdFreeBytes };
+    const value = encodeLiveness(key, { ...self, validMs, clockMs, ...reports }, livenessKeys);
     return { sent, put: { kind: "put", key, value } };
   }
 

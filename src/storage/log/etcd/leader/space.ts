@@ -20,6 +20,7 @@ import type { Heartbeat } from "../group/heartbeat.ts";
 import type { LogTail } from "../group/tail.ts";
 import type { GroupView } from "../group/view.ts";
 import type { EtcdLeader } from "./lead.ts";
+import { stepEntriesMax } from "./truncate.ts";
 
 interface SpaceDeps {
   readonly channel: EtcdChannel;
@@ -58,6 +59,11 @@ const stoppedShare = { stuck: 0.5, others: 0.6 } as const;
 const filledShareMax = 0.8;
 const fileShareMax = 0.6;
 
+/** The log may grow to this fraction of the space that is still free on etcd's fullest volume. */
+const freeShareMax = 0.5;
+/** A busy group needs this much even if no node lags, so a full disk does not lower the limit. */
+const retainedBytesMin = 64 << 20;
+
 const inFlight = { normal: 4, pressed: 1 } as const;
 
 export class Space implements LogSpace {
@@ -71,6 +77,8 @@ export class Space implements LogSpace {
   private quotaBytes = Number.POSITIVE_INFINITY;
   /** `appendedBytes` when etcd was asked for `usedBytes`. */
   private checkedBytes = 0;
+  /** The least free space that a running machine reports for its etcd member. */
+  private freeBytes = Number.POSITIVE_INFINITY;
   private obstacle: string | null = null;
   private defragmentedMs = Number.NEGATIVE_INFINITY;
   private rescues = { count: 0, nextMs: 0, revision: 0 };
@@ -106,9 +114,14 @@ export class Space implements LogSpace {
     return new StrongroomError("LOG_ETCD_SPACE", used);
   }
 
+  get retainedShare(): number {
+    const onDisk = Math.max(retainedBytesMin, this.freeBytes * freeShareMax);
+    return this.usedBytes / Math.min(this.quotaBytes * pressedShare, onDisk);
+  }
+
   /** True if lagging nodes are left behind because etcd needs the space. */
   get pressed(): boolean {
-    return this.usedShare >= pressedShare;
+    return this.retainedShare >= 1;
   }
 
   /** Number of appends that may be in flight. */
@@ -127,11 +140,13 @@ export class Space implements LogSpace {
     this.etcdLeader = status.leader;
     this.checkedBytes = checkedBytes;
     this.obstacle = obstacle();
+    this.freeBytes = leastFreeBytes(this.deps.view);
+    const isWasteful = (member: StatusResult) => hasSlack(member, quota, this.freeBytes);
     const nowMs = clock.monotonicMs();
-    if (!leadership.leads || !hasSlack(status, quota)) return;
+    if (!leadership.leads || !isWasteful(status)) return;
     if (nowMs < this.defragmentedMs + defragmentEveryMs) return;
     this.defragmentedMs = nowMs;
-    await defragment(channel.servers, (member) => hasSlack(member, quota));
+    await defragment(channel.servers, isWasteful);
   }
 
   /** Call after each renewal that etcd accepts. */
@@ -186,13 +201,30 @@ export class Space implements LogSpace {
     const held = indexes.toSorted((one, other) => other - one).at(storesMin - 1);
     if (held === undefined) return;
     // Followers can be ahead of the entries that were acknowledged to the leader.
-    const success = keys.entryDeletion(Math.min(held, tail.last));
+    const end = Math.min(held, tail.last);
     const compare = [writtenAt(keys.leader, view.leader.revision), writtenAt(keys.lost, 0)];
-    await channel.transact({ compare, success }, timeoutMs);
+    let before = tail.first;
+    do {
+      before = Math.min(end, before + stepEntriesMax);
+      const success = keys.entryDeletion(before);
+      if (!(await channel.transact({ compare, success }, timeoutMs)).succeeded) return;
+    } while (before < end);
   }
 }
 
-/** True if a file is close to the quota and defragmentation would shrink it substantially. */
-function hasSlack({ fileBytes, usedBytes }: StatusResult, quota: number): boolean {
-  return fileBytes > fileShareMax * quota && usedBytes < fileBytes / 2;
+function leastFreeBytes(view: GroupView): number {
+  const running = [...view.livenessRecords.values()].filter(
+    (one) => one.isMember && view.isAlive(one),
+  );
+  return Math.min(...running.map(({ etcdFreeBytes }) => etcdFreeBytes ?? Number.POSITIVE_INFINITY));
+}
+
+/**
+ * True if defragmentation would shrink a file substantially, and either the quota or the disk needs
+ * that. It copies the used part, for which the disk must have room.
+ */
+function hasSlack({ fileBytes, usedBytes }: StatusResult, quota: number, freeBytes: number) {
+  const isInTheWay = fileBytes - usedBytes > Math.max(freeBytes, 2 * retainedBytesMin);
+  const isNeeded = fileBytes > fileShareMax * quota || (isInTheWay && usedBytes < freeBytes / 2);
+  return isNeeded && usedBytes < fileBytes / 2;
 }

@@ -99,3 +99,15 @@ test("truncate: a long log is deleted in steps, which outlast the shortage", asy
   await truncator.run(false);
   expect([firsts.size, node.tail.first]).toEqual([15, 30_000]);
 });
+
+test.for([
+  ["go if a new node has its address", "host-c", 5],
+  ["stay if the new node is elsewhere", "host-d", 1],
+] as const)("truncate: the entries for an absent node %s", async ([, address, first]) => {
+  const etcd = new ModelEtcd();
+  for (const nodeId of "abc") etcd.put(keys.node(nodeId), `host-${nodeId}`);
+  etcd.put(keys.node("d"), address);
+  addMember(etcd, "5");
+  addMember(etcd, "5", "dd".repeat(16), "d");
+  expect(await (await truncatorOn(etcd)).truncate()).toBe(first);
+});

@@ -10,6 +10,7 @@
  */
 import type { Clock } from "../../../../base/ports.ts";
 import { GrpcError } from "../../../../platform/net/grpc.ts";
+import type { KnownNode } from "../../cluster-log.ts";
 import type { EtcdChannel } from "../client/channel.ts";
 import { writtenAt } from "../client/requests.ts";
 import type { GroupKeys } from "../format/keys.ts";
@@ -33,7 +34,7 @@ interface TruncatorDeps {
 
 const timeoutMs = 2000;
 /** etcd handles no other write while it deletes a range, and reports each key to the followers. */
-const stepEntriesMax = 2000;
+export const stepEntriesMax = 2000;
 /** A larger backlog is left to the next runs. */
 const stepsMax = 10;
 /** Far more than any group has. It bounds the response of an untrusted etcd. */
@@ -95,17 +96,20 @@ export class Truncator {
     return `fewer than ${storesMin} nodes have the entries after ${held} in their stores`;
   }
 
-  /** The ids of the group's nodes, including those that are not running. @throws GrpcError. */
-  private async enrolled(): Promise<string[]> {
+  /** The group's nodes, including those that are not running. @throws GrpcError. */
+  private async enrolled(): Promise<KnownNode[]> {
     const { channel, keys } = this.deps;
-    const get = { kind: "get", ...keys.nodes, limit: nodesMax, keysOnly: true } as const;
+    const get = { kind: "get", ...keys.nodes, limit: nodesMax } as const;
     const { ranges } = await channel.transact({ success: [get] }, timeoutMs);
-    return ranges[0].found.map(({ key }) => key.toString("utf8", keys.nodes.key.length));
+    return ranges[0].found.map(({ key, value }) => ({
+      nodeId: key.toString("utf8", keys.nodes.key.length),
+      clientAddress: value.toString(),
+    }));
   }
 
   /** The first entry that must stay. */
-  private firstNeeded(enrolled: readonly string[], pressed: boolean, purges: boolean): number {
-    const { tail, leadership, limits } = this.deps;
+  private firstNeeded(enrolled: readonly KnownNode[], pressed: boolean, purges: boolean): number {
+    const { tail, view, leadership, limits } = this.deps;
     const { term } = leadership;
     const stores = this.stores();
     const durable = this.durable();
@@ -114,7 +118,13 @@ export class Truncator {
     const firstUnsafe = Math.min(durable[storesMin - 1] + 1, tail.last);
     if (pressed || tail.last - tail.first >= limits.keptEntriesMax)
       this.released = { term, before: firstUnsafe };
-    const awaitsNode = !purges && enrolled.some((nodeId) => !stores.has(nodeId));
+    // A node that has lost its data directory returns at the same address with a new id.
+    const present = enrolled.filter(({ nodeId }) => stores.has(nodeId));
+    const isAway = ({ nodeId, clientAddress }: KnownNode): boolean =>
+      !stores.has(nodeId) &&
+      (view.members.some((one) => one.nodeId === nodeId && one.alive) ||
+        present.filter((one) => one.clientAddress === clientAddress).length !== 1);
+    const awaitsNode = !purges && enrolled.some(isAway);
     const firstWanted = Math.max(
       awaitsNode ? 0 : (durable.at(-1) as number) + 1,
       this.released.term === term ? this.released.before : 0,
