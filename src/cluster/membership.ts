@@ -15,7 +15,7 @@ import { isShortage } from "../replica/prepare/shared-space.ts";
 import type { Replica } from "../replica/replica.ts";
 import { listChanges, readGroupList } from "../state/keyspace/slots/group-list.ts";
 import type { ClusterLog, ClusterRoot } from "../storage/log/cluster-log.ts";
-import { addEntryRepairJob } from "./entry-repair.ts";
+import { addEntryRepairJob, addRereadJob } from "./entry-repair.ts";
 import { addSetupJob } from "./group-setup.ts";
 import { addUsersCheck } from "./group-users.ts";
 import { Introductions } from "./introductions.ts";
@@ -433,6 +433,7 @@ export class Membership implements ClusterRole {
     // An idle follower would notice this halt only at the next entry.
     const isDue = (): boolean => isStrongroomError(replica.state.haltedBy, "STORE_TAIL_CHANGED");
     replica.jobs.whileServing("store-reopening", { isDue }, () => this.reopen());
+    addRereadJob(replica, log);
     addStoreRepairJob(replica, log, replacement, (successor) => leadership.resign(successor));
   }
 

@@ -10,7 +10,7 @@ import { type ClusterLog, liveOthers, type Member } from "../storage/log/cluster
 
 type Asker = Pick<NodeSystem, "peers">;
 
-export interface Peer {
+interface Peer {
   readonly member: Member;
   /** Null if the member does not respond. */
   readonly status: NodeStatus | null;

@@ -2,70 +2,17 @@
 // costs the last good copy of a record.
 // Method: whole nodes with in-memory disks. Each key has its own size, which identifies its record.
 // @module-tag virtual-time
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import { eventsOf, replicaOf } from "../backup/write/testing/rig.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { corruptValue } from "../node/testing/corruption.ts";
-import { fresh, type TestNode } from "../node/testing/harness.ts";
+import { fresh } from "../node/testing/harness.ts";
 import { interceptCall } from "../node/testing/local-peers.ts";
-import type { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { pause, until } from "../platform/testing/wait.ts";
 import type { PeerNetwork } from "../replica/api/peer-network.ts";
 import { verifyStoreCall } from "./store-repair.ts";
 import { closeAll, inStep, leaderOf, recover, TestCluster, untilWaiting } from "./testing/nodes.ts";
-
-const sizes = { x: 3000, y: 4000, z: 5000 };
-type Key = keyof typeof sizes;
-
-/** Node "a" is the leader. The log no longer has the values, so a new node needs a snapshot. */
-async function filled(names = "abc") {
-  const cluster = new TestCluster();
-  const nodes: Record<string, TestNode> = {};
-  onTestFinished(() => closeAll(Object.values(nodes)));
-  const start = async (name: string): Promise<TestNode> => {
-    nodes[name] = await cluster.start(name);
-    return nodes[name];
-  };
-  for (const name of names) await (await start(name)).node.joined;
-  const settle = async (running = Object.values(nodes)): Promise<void> => {
-    const { appliedIndex } = nodes.a.node.status();
-    while (cluster.group.first <= appliedIndex) {
-      await nodes.a.run("incr", "n");
-      await inStep(running);
-      for (const { node } of running) await node.checkpoint();
-    }
-  };
-  for (const [key, bytes] of Object.entries(sizes))
-    await nodes.a.run("set", key, key.repeat(bytes));
-  await settle();
-  const diskOf = (name: string) => cluster.disks.get(name) as MemoryDisk;
-  const corrupt = (name: string, key: Key): void =>
-    expect(corruptValue(diskOf(name), sizes[key])).toBe(1);
-  const wipe = async (name: string): Promise<TestNode> => {
-    await nodes[name].node.close();
-    cluster.disks.delete(name);
-    return start(name);
-  };
-  return { cluster, nodes, start, settle, diskOf, corrupt, wipe };
-}
-
-/** Reads all keys from the node's disk. */
-async function unreadable(test: TestNode): Promise<string> {
-  await until(() => test.node.cluster?.mayReadLocally === true);
-  await test.node.engine.evictAll();
-  let keys = "";
-  for (const [key, bytes] of Object.entries(sizes))
-    if (!(await test.run("get", key)).includes(key.repeat(bytes))) keys += key;
-  return keys;
-}
-
-const untilEvent = (test: TestNode, event: string, count = 1): Promise<void> =>
-  until(() => eventsOf(test).filter((one) => one === event).length >= count);
-
-const problemOf = ({ node }: TestNode): string =>
-  node.status().failingJobs?.find(({ name }) => name === "store-repair")?.problem ?? "";
-
-const storeOf = (disk: MemoryDisk) => [...disk.contents()].filter(([at]) => at.includes("/store/"));
+import { filled, problemOf, sizes, storeOf, unreadable, untilEvent } from "./testing/repairs.ts";
 
 test("repair: a leader with a corrupted record hands over, and takes a verified copy", async () => {
   const { nodes, corrupt } = await filled();

@@ -1,9 +1,11 @@
 /**
- * Replaces a member's corrupted store with a snapshot from another node.
+ * Decides when a member's store is replaced with a snapshot from another node, whether it is
+ * corrupted, outdated, or unable to apply an entry.
  *
  * Hazard: a snapshot deletes the store before the new one has arrived, and even a corrupted or
  * outdated store may hold the last good copy of a record. The member therefore keeps its store
- * until another node has verified its own. See docs/decisions/0401-scrubbing-and-repair.md.
+ * until another node has verified its own, and has granted it the turn. Meanwhile, it keeps trying
+ * its own store. See docs/decisions/0401-scrubbing-and-repair.md.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
@@ -13,35 +15,27 @@ import { definePeerCall } from "../replica/api/peer-call.ts";
 import { neverScrubbed } from "../replica/api/scrub-file.ts";
 import type { NodeSystem } from "../replica/node-context.ts";
 import type { Replica } from "../replica/replica.ts";
-import { reportCorruption, type Verdict } from "../replica/scrubber.ts";
+import { hasLasted, reportCorruption, type Verdict } from "../replica/scrubber.ts";
 import type { ClusterLog, Member } from "../storage/log/cluster-log.ts";
-import { checksumCodes } from "../storage/store/segments/worker/read-errors.ts";
-import { acceptsWrites, type Peer, peersOf } from "./peer-status.ts";
+import { isCorruption } from "../storage/store/segments/worker/read-errors.ts";
+import { acceptsWrites, peersOf } from "./peer-status.ts";
 import type { Senders } from "./snapshot/fetch.ts";
 import { ReceivedFiles } from "./snapshot/files.ts";
+import { StoreTurns } from "./snapshot/turns.ts";
 
 /** A disk that corrupts data twice within this time is failing, and another copy would not help. */
 const repairEveryMs = 86_400_000;
 const pollMs = (polls: number): number => Math.min(10 * polls, 1000);
 /** The pause after the beginning of a repair whose copy fails. */
 const attemptBackoff = exponentialBackoff(1000, 3_600_000);
+/** The pause before a store that does not open is tried again. */
+const rereadBackoff = exponentialBackoff(5000, 60_000);
 const answerMsMax = 10_000;
 /** The longest outage of the other node for which a verification is not given up. */
 const outageMsMax = 300_000;
 const reportMs = 60_000;
 /** How long a verified node may take to apply the last entry of the node that repairs. */
 const catchUpMsMax = 10_000;
-
-/**
- * The failures of a start that a copy repairs. A start needs a few records, such as those of the
- * users, and a file system check removes files whose metadata is corrupted.
- */
-const openingCodes = [
-  ...checksumCodes,
-  "STORE_RECORD_DAMAGED",
-  "STORE_FILE_MISSING",
-  "STORE_MANIFEST_MISSING",
-] as const;
 
 /** Starts a verification of the node's store, or reports on it. See `Scrubber.verdictFor`. */
 export const verifyStoreCall = definePeerCall(
@@ -85,25 +79,29 @@ async function verifyAt(node: NodeSystem, member: Member, isOver: () => boolean)
 
 /**
  * Asks one node after the other, because a verification takes much of a disk's bandwidth.
- * @returns the first one whose store is intact, or STORE_REPAIR_WAITS.
+ * @param approve - Throws the reason why a node cannot be the sender.
+ * @returns the first one that can, or STORE_REPAIR_QUEUED, STORE_REPAIR_SPACE, STORE_REPAIR_WAITS.
  */
-async function firstIntact(
-  node: NodeSystem,
+async function firstSender(
   members: readonly Member[],
-  isOver: () => boolean,
+  approve: (member: Member) => Promise<void>,
 ): Promise<Member | StrongroomError> {
   const reasons: string[] = [];
+  let noSpace: StrongroomError | null = null;
   for (const member of members) {
     try {
-      await verifyAt(node, member, isOver);
+      await approve(member);
       return member;
     } catch (error) {
       if (!isStrongroomError(error)) throw error;
+      if (error.code === "STORE_REPAIR_QUEUED") return error;
+      if (error.code === "STORE_REPAIR_SPACE") noSpace = error;
       const reason = error.code === "STORE_DAMAGED" ? "its store is corrupted" : error.detail;
       reasons.push(`node ${member.nodeId}: ${reason}`);
     }
   }
-  return new StrongroomError("STORE_REPAIR_WAITS", reasons.join(", ") || "none is available");
+  const detail = reasons.join(", ") || "none is available";
+  return noSpace ?? new StrongroomError("STORE_REPAIR_WAITS", detail);
 }
 
 /** STORE_REPAIR_LIMIT if the store was repaired within the last day, and otherwise null. */
@@ -114,29 +112,6 @@ function limitOf({ clock, scrubFile }: NodeSystem): StrongroomError | null {
   return new StrongroomError("STORE_REPAIR_LIMIT", detail);
 }
 
-/**
- * Hazard: two members that replace their stores at once leave only one copy of the data. A node
- * that may be receiving a copy therefore goes first, and so does a corrupted one with a lower id.
- * @throws STORE_REPAIR_LIMIT, STORE_REPAIR_WAITS.
- */
-function requireTurn(node: NodeSystem, log: ClusterLog, peers: readonly Peer[]): void {
-  const limit = limitOf(node);
-  if (limit !== null) throw limit;
-  for (const { member, status } of peers) {
-    // A member that has to wait for a day, or for a new disk, must not hold up the others.
-    const problems = [
-      status?.writesRefused,
-      ...(status?.failingJobs ?? []).map((job) => job.problem),
-    ];
-    if (problems.some((text) => text?.includes("[STORE_REPAIR_LIMIT]"))) continue;
-    const isCorrupted = (status?.scrub?.corruptedSegments ?? 0) > 0;
-    const hasJoined = status?.state === "serving" && !status.cluster?.cutOff;
-    if (hasJoined && !(isCorrupted && member.nodeId < log.self.nodeId)) continue;
-    const reason = isCorrupted ? "is corrupted too, and goes first" : "is not following the log";
-    throw new StrongroomError("STORE_REPAIR_WAITS", `node ${member.nodeId} ${reason}`);
-  }
-}
-
 /** @param resign - Hands over to the member with this incarnation, if this node is the leader. */
 export function addStoreRepairJob(
   replica: Replica,
@@ -145,26 +120,29 @@ export function addStoreRepairJob(
   resign: (successor: string) => Promise<void>,
 ): void {
   const { scrubber, state, jobs, node } = replica;
-  // `entry-repair.ts` covers a halt in a command, but not one in other work for an entry.
-  const isStuck = (): boolean =>
-    isStrongroomError(state.haltedBy, "STORE_RECORD_DAMAGED") && replica.entryGuard.remedy === null;
-  const isNeeded = (): boolean => scrubber.isCorrupted && (state.fault === null || isStuck());
+  // `entry-repair.ts` covers a member that has halted.
+  const isNeeded = (): boolean => scrubber.isCorrupted && state.fault === null;
   const isDue = (): boolean => isNeeded() && replacement.mayBeginRepair;
   const options = { isDue, everyMs: 1000, alarm: "store-repair-waits" } as const;
   jobs.whileServing("store-repair", options, async (signal) => {
     const isOver = (): boolean => signal.aborted || !isNeeded();
     const peers = await peersOf(node, log);
-    // A leader hands over even if it is not its turn, so that clients can read every key.
-    if (!log.leads) requireTurn(node, log, peers);
+    const limit = limitOf(node);
+    // A leader hands over even if it cannot be repaired yet, so that clients can read every key.
+    if (!log.leads && limit !== null) throw limit;
     const fit = peers.filter(({ status }) => !log.leads || acceptsWrites(status));
-    const members = fit.map(({ member }) => member);
-    const source = await firstIntact(node, members, isOver);
+    const members = replacement.inOrder(fit.map(({ member }) => member));
+    const source = await firstSender(members, async (member) => {
+      if (!log.leads) await replacement.turns.check(member, log.self.nodeId);
+      await verifyAt(node, member, isOver);
+    });
     if (isOver()) return;
     if (source instanceof StrongroomError) throw source;
     await resign(source.incarnation);
+    if (limit !== null) throw limit;
     // Another member may have begun its repair during the verification.
-    requireTurn(node, log, await peersOf(node, log));
-    if (isOver()) return;
+    await replacement.turns.check(source, log.self.nodeId);
+    if (!(await scrubber.confirm(signal)) || isOver()) return;
     node.alarm("store-repairing", `node ${source.nodeId} has verified its store`);
     replacement.beginRepair(source.nodeId);
     await replica.clusterRole.reopen();
@@ -177,11 +155,17 @@ export class StoreReplacement {
   corruption: StrongroomError | null = null;
   /** True from the decision to repair the store until the new one is complete, or it is kept. */
   isRepair = false;
+  readonly turns: StoreTurns;
   private readonly system: NodeSystem;
   /** The node that has verified its store for the repair job, until a copy has been tried. */
   private verified: string | null = null;
   private catchUpUntilMs: number | null = null;
+  /** The sender of the last copy that was begun, unless that copy has succeeded. */
+  private lastSender = "";
   private failedOpenings = 0;
+  private rereadAtMs = 0;
+  /** True from the deletion of a corrupted store until there is a new one. */
+  private isRebuilding = false;
   private hadData = false;
   /** True if a log entry has needed a corrupted record of the present store. */
   private hasHalted = false;
@@ -190,6 +174,13 @@ export class StoreReplacement {
 
   constructor(system: NodeSystem) {
     this.system = system;
+    this.turns = new StoreTurns(system);
+  }
+
+  /** An intact node may still be unable to send, for example because its disk is full. */
+  inOrder(members: readonly Member[]): Member[] {
+    const rank = ({ nodeId }: Member): number => Number(nodeId === this.lastSender);
+    return members.toSorted((one, other) => rank(one) - rank(other));
   }
 
   get mayBeginRepair(): boolean {
@@ -211,13 +202,26 @@ export class StoreReplacement {
    * @throws the error, unless a copy would be the remedy.
    */
   openingFailed(error: unknown): void {
-    const isCorrupted = isStrongroomError(error, ...openingCodes);
-    if (!isCorrupted || this.corruption !== null) throw error;
+    if (!isCorruption(error) || this.corruption !== null) throw error;
     if (++this.failedOpenings < 2) return;
-    this.failedOpenings = 0;
     this.corruption = error;
     this.isRepair = true;
-    reportCorruption(this.system, new StrongroomError("STORE_DAMAGED", error.detail));
+    this.rereadAtMs = this.system.clock.monotonicMs() + rereadBackoff(this.failedOpenings - 1);
+    if (this.failedOpenings === 2)
+      reportCorruption(this.system, new StrongroomError("STORE_DAMAGED", error.detail));
+  }
+
+  /** The cause may pass, and may have hit all members at once, so that none can send a copy. */
+  get isRereadDue(): boolean {
+    return this.corruption !== null && this.system.clock.monotonicMs() >= this.rereadAtMs;
+  }
+
+  /** Call between openings, because an open stand-in must never pass for this node's data. */
+  closed(): void {
+    if (this.turns.state === "holding") this.turns.end();
+    if (!this.isRereadDue) return;
+    this.corruption = null;
+    this.isRepair = false;
   }
 
   /**
@@ -225,7 +229,7 @@ export class StoreReplacement {
    * takes a copy before the scrubber has confirmed anything, which must not hide a failing disk.
    */
   closing({ state: { haltedBy }, scrubber }: Replica): void {
-    if (this.hasHalted || !isStrongroomError(haltedBy, "STORE_RECORD_DAMAGED")) return;
+    if (this.hasHalted || !isCorruption(haltedBy) || scrubber.isClear) return;
     this.hasHalted = true;
     if (scrubber.findings.length === 0)
       reportCorruption(this.system, new StrongroomError("STORE_DAMAGED", haltedBy.detail));
@@ -244,13 +248,14 @@ export class StoreReplacement {
    * @returns the senders, the reason why there are none, or null to ask again shortly.
    */
   async choose(
-    { store, cluster }: Replica,
+    { store, cluster, node }: Replica,
     members: readonly Member[],
     mayKeep: boolean,
   ): Promise<Senders | StrongroomError | null> {
-    const { system, isRepair } = this;
+    const { system, isRepair, turns, corruption } = this;
     const hasData = this.corruption !== null || store.durable.appliedIndex > 0;
     this.hadData ||= hasData;
+    if (!hasData) turns.state = "no-store";
     const isCopy = new ReceivedFiles(system, system.options.dataDir).sender !== "";
     // A store that has just been received holds no last good copy.
     if (!hasData || (!isRepair && (isCopy || members.length === 0)))
@@ -260,33 +265,64 @@ export class StoreReplacement {
     const isEarly = system.clock.monotonicMs() < this.catchUpUntilMs;
     if (this.verified !== null && verified.length === 0 && isEarly) return null;
     this.verified = null;
-    if (verified.length > 0 || (isRepair && mayKeep))
-      return { members: verified, acceptsCorruption: false };
+    const isVerified = verified.length > 0 || (isRepair && mayKeep);
     const isOver = (): boolean => cluster?.isLost === true;
-    const limit = this.corruption === null ? null : limitOf(system);
-    const source = limit ?? (await firstIntact(system, members, isOver));
+    const approve = async (member: Member): Promise<void> => {
+      if (!isVerified) {
+        await turns.check(member, node.identity.id);
+        await verifyAt(system, member, isOver);
+      }
+      await turns.take(member, node.identity.id);
+    };
+    if (corruption !== null && !hasLasted(corruption, this.failedOpenings - 1))
+      return this.waitReason(new StrongroomError("STORE_READ_FAILED", "it will be read again"));
+    const limit = corruption === null ? null : limitOf(system);
+    const candidates = isVerified ? verified : this.inOrder(members);
+    const source = limit ?? (await firstSender(candidates, approve));
     if (source instanceof StrongroomError) return this.waitReason(source);
+    this.lastSender = source.nodeId;
     return { members: [source], acceptsCorruption: false };
   }
 
   /** Call when the store is deleted. */
   discarded(): void {
     this.corruption = null;
+    this.failedOpenings = 0;
+    this.isRebuilding ||= this.isRepair || this.hasHalted;
+    this.turns.state = "no-store";
   }
 
-  /** Call when a snapshot is complete. @param corrupted - The numbers of its corrupted segments. */
-  async replaced(corrupted: readonly number[]): Promise<void> {
+  /** Call when the node follows the log with the store that it has, which may be empty. */
+  kept(): void {
+    this.isRepair = false;
+    this.turns.end();
+  }
+
+  /** Call when the node has joined. This ends a repair that has needed no complete copy. */
+  async joined({ state, scrubber }: Replica): Promise<void> {
+    if (state.haltedBy !== null) return;
+    if (this.isRebuilding) return this.replaced([], "rebuilt from the log");
+    if ((this.failedOpenings > 1 || this.hasHalted) && scrubber.isClear)
+      this.system.alarm("store-repaired", "the store can be read again");
+    this.failedOpenings = 0;
+    this.hasHalted = false;
+  }
+
+  /** Call when a new store is complete. @param corrupted - Its corrupted segments, by number. */
+  async replaced(corrupted: readonly number[], how = "replaced by a verified copy"): Promise<void> {
     const { scrubFile, clock, alarm, audit } = this.system;
     // A node that began without data may have a new disk.
     const earlierMs = this.hadData ? scrubFile.record.repairedMs : 0;
-    const isRepaired = this.isRepair || (this.hasHalted && corrupted.length === 0);
+    const isRepaired = this.isRebuilding && corrupted.length === 0;
     const repairedMs = isRepaired ? Math.floor(clock.nowMs()) : earlierMs;
     await scrubFile.save({ ...neverScrubbed, corrupted, repairedMs });
     this.hasHalted = false;
+    this.isRebuilding = false;
+    this.lastSender = "";
+    this.kept();
     if (!isRepaired) return;
-    this.isRepair = false;
     this.attempts = { count: 0, nextMs: 0 };
     audit.note({ event: "node", what: "repair" });
-    alarm("store-repaired", "the store was replaced by a verified copy");
+    alarm("store-repaired", `the store was ${how}`);
   }
 }

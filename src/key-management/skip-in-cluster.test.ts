@@ -63,7 +63,8 @@ test("skip: no entry is deleted that another node applies in the meantime", asyn
     afterPowerCut = follower.disk.fork({ kind: "dropped" }).list("/data");
   });
   await skip();
-  expect(afterPowerCut, "it awaits a snapshot").toContain(folders.incoming);
+  expect(follower.replica.entryGuard.copyFrom).toBe(applier.haltedAt);
+  expect(afterPowerCut, "the store stays until a copy begins").not.toContain(folders.incoming);
 
   leader.replica.applier.halt(new Error("the disk is read-only"));
   await expect(leader.keys.skip(fresh(), 0, "a bug")).rejects.toThrow("not halt at a log entry");

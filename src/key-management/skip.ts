@@ -22,7 +22,6 @@ import {
   writeEntryHeader,
 } from "../formats/codec/log-entry.ts";
 import { noStamp, type Stamp } from "../formats/codec/stamp.ts";
-import { markIncoming } from "../replica/api/data-directory.ts";
 import type { Applied, RequestId } from "../replica/api/key-api.ts";
 import type { Replica } from "../replica/replica.ts";
 import { appliedByMembers } from "./members.ts";
@@ -171,12 +170,12 @@ async function goOn(replica: Replica): Promise<void> {
  * @throws KEY_SKIP_REFUSED, KEY_NODE_DOWN, PEER_UNREACHABLE, LOG_UNREACHABLE.
  */
 async function skipInCluster(replica: Replica, index: number, reason: string): Promise<Applied> {
-  const { disk, options, alarm } = replica.node;
+  const { alarm } = replica.node;
   const { cluster } = replica;
   assert(cluster !== null);
   const isAhead = (applied: readonly number[]): boolean => applied.some((at) => at >= index);
   if (isAhead(await appliedByMembers(replica, false))) {
-    markIncoming(disk, options.dataDir);
+    replica.entryGuard.requestCopy(index);
     alarm("entry-skipped", `entry ${index}, by copying another node: ${reason}`);
   } else {
     if (

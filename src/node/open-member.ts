@@ -20,6 +20,7 @@ import { fetchSnapshot, type Senders } from "../cluster/snapshot/fetch.ts";
 import { ReceivedFiles, receivedName } from "../cluster/snapshot/files.ts";
 import { discardIncoming, type Receiver } from "../cluster/snapshot/receive.ts";
 import { removeFolder } from "../cluster/snapshot/send.ts";
+import { turnCalls } from "../cluster/snapshot/turns.ts";
 import { StoreReplacement } from "../cluster/store-repair.ts";
 import type { ClusterTrust } from "../cluster/trust.ts";
 import { MemberView } from "../cluster/view.ts";
@@ -42,6 +43,7 @@ import { watchWork } from "./watched-work.ts";
  */
 const formerLivenessTimeouts = 3;
 const pollMs = 50;
+const replayPauseMs = 1000;
 /** A poll that takes longer than this indicates that the process was paused. */
 const pollMsMax = 500;
 
@@ -119,6 +121,7 @@ export class MemberOpening {
     if (former !== undefined) this.replacement.closing(former);
     for (;;) {
       await closeAll(this.closers.splice(this.kept));
+      this.replacement.closed();
       removeLeftovers(system, receivedName);
       if (await discardIncoming(system, system.options.dataDir)) copyFrom ||= 1;
       const replica = await open(this.place).catch(async (error) => {
@@ -138,11 +141,14 @@ export class MemberOpening {
         if (await this.copy(replica, entrance)) copyFrom = 0;
         continue;
       }
-      this.replacement.isRepair = false;
+      this.replacement.kept();
       try {
         return { replica, membership: await this.join(replica) };
       } catch (error) {
         if (!isDeparture(error)) this.replacement.openingFailed(error);
+        // Until there is a sender, each replay ends at the same entry.
+        if (copyFrom > 1 && copyFrom === replica.entryGuard.copyFrom)
+          await system.scheduler.delay(replayPauseMs);
         copyFrom = replica.entryGuard.copyFrom;
         if (copyFrom > 0) await this.received.remove();
       }
@@ -227,6 +233,7 @@ export class MemberOpening {
     const { view } = this;
     const { node } = replica;
     serveReplicaCalls(replica);
+    node.peers.serve({ turns: this.replacement.turns, replica }, turnCalls);
     if (view.service !== null) {
       view.service.attach(replica, waiting);
       return;
@@ -258,6 +265,7 @@ export class MemberOpening {
     const isDue = (): boolean => replica.space.isShort;
     replica.jobs.whileServing("received-files", { isDue }, () => this.received.remove());
     await membership.join();
+    await this.replacement.joined(replica);
     await this.received.remove();
     if (membership.follows) confirmReplayed(node.keeper.document, control, encryption);
     if (!this.hasJoined) await requireNoSuccessor(replica);

@@ -30,7 +30,7 @@ import type { SegmentStore } from "../storage/store/segments/store.ts";
 import { leaderHasApplied } from "./api/ask-positions.ts";
 import type { GroupBackup } from "./api/backup-api.ts";
 import { type ClusterRole, noClusterRole } from "./api/cluster-role.ts";
-import { folders, markIncoming } from "./api/data-directory.ts";
+import { folders } from "./api/data-directory.ts";
 import type { RedisReplicas } from "./api/redis-replicas-api.ts";
 import { refusalText } from "./api/refusal-text.ts";
 import { StateHolder, type StateView } from "./api/replica-state.ts";
@@ -459,17 +459,16 @@ export class Replica implements ReplicaParts {
 
   /**
    * Called when a key is retired. The leader has checked all live nodes. A node that was down may
-   * still have data under the key, which it can no longer read. It discards its store and loads a
-   * snapshot from another node.
+   * still have data under the key, which it could then no longer read. It keeps the key and its
+   * store until another node sends a snapshot.
    */
   private checkRetired(keyId: number): void {
-    const { disk, options } = this.node;
     // Its files still contain wrapped copies of the key, and its thread may hold the key itself.
     void this.redisReplicas?.abortSnapshot();
     const usage = this.store.stats().keys.find((key) => key.keyId === keyId);
     const isUsed = usage !== undefined && usage.records + usage.bytes > 0;
     if (this.state.notLeader === null || !isUsed) return;
-    markIncoming(disk, options.dataDir);
+    this.entryGuard.requestCopy(this.machine.appliedIndex);
     throw new StrongroomError("NODE_LEFT_BEHIND", `key ${keyId} is retired`);
   }
 

@@ -1,9 +1,10 @@
 // Goal: a single node finds corruption that no client reads, reports it, and removes what it can.
 // @module-tag virtual-time
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { AuditEvent } from "../audit/event.ts";
-import { eventsOf, movableClock } from "../backup/write/testing/rig.ts";
-import { corruptValue } from "../node/testing/corruption.ts";
+import { eventsOf, movableClock, replicaOf } from "../backup/write/testing/rig.ts";
+import { StrongroomError } from "../base/errors.ts";
+import { corruptValue, rotStore } from "../node/testing/corruption.ts";
 import { openTestNode, type TestNode } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { pause, until } from "../platform/testing/wait.ts";
@@ -24,6 +25,7 @@ async function filled() {
   const test = await opened();
   await test.run("mset", "bad", "x".repeat(3000), "good", "v");
   await test.node.checkpoint();
+  await test.node.engine.evictAll();
   return test;
 }
 
@@ -77,7 +79,6 @@ test("scrub: a finding survives a restart, and ends once the key is overwritten"
 
 test("scrub: a failed read that a second one does not confirm is no finding", async () => {
   const test = await filled();
-  await test.node.engine.evictAll();
   corruptValue(test.disk, 3000);
   expect(await test.run("get", "bad")).toContain("STORE_RECORD_DAMAGED");
   corruptValue(test.disk, 3000);
@@ -133,4 +134,66 @@ test("scrub: a clock that is a year ahead at the start does not delay the first 
   aheadMs = 0;
   test.pass(60_000);
   await until(() => scrubOf(test).completedMs > 0);
+});
+
+test.for(["written", "read"])("scrub: cached records are written again (%s)", async (how) => {
+  const test = await opened();
+  const fields = Array.from({ length: 600 }, (_, n) => `${n}`.padEnd(100));
+  await test.run("set", "bad", "x".repeat(3000), "pxat", "9000000000000");
+  await test.run("hset", "paged", ...fields);
+  await test.node.checkpoint();
+  if (how === "read") await test.node.engine.evictAll();
+  const contents = async ({ run }: TestNode) => [
+    await run("get", "bad"),
+    await run("pexpiretime", "bad"),
+    await run("hgetall", "paged"),
+    await run("dbsize"),
+  ];
+  const before = await contents(test);
+  rotStore(test.disk, 1000);
+  test.pass(weekMs);
+  await until(() => eventsOf(test).includes("store-repaired"));
+  expect(await contents(test)).toEqual(before);
+  const next = await opened(test.disk.fork({ kind: "dropped" }), test);
+  expect(await contents(next)).toEqual(before);
+  expect((await Array.fromAsync(next.node.verify(0))).at(-1)?.clean).toBe(true);
+});
+
+test("scrub: a cached record in an unreadable sector is written again", async () => {
+  const test = await opened();
+  await test.run("set", "bad", "v");
+  await test.node.checkpoint();
+  const old = [...replicaOf(test).store.segments.values()].map(({ path }) => path);
+  test.disk.fail("read", "EIO", 1e9, (path, position) => old.includes(path) && position >= 4096);
+  test.pass(weekMs);
+  await until(() => scrubOf(test).completedMs > 0);
+  await pause(3000);
+  await test.node.engine.evictAll();
+  expect(await test.run("get", "bad")).toBe("$1\r\nv\r\n");
+});
+
+test.for(["FORMAT_VERSION", "CRYPTO_ENVELOPE_VERSION", "CRYPTO_KEY_UNKNOWN"] as const)(
+  "scrub: %s is reported, but not as corruption",
+  async (code) => {
+    const test = await filled();
+    vi.spyOn(replicaOf(test).store, "requireIntact").mockImplementation(() => {
+      throw new StrongroomError(code);
+    });
+    test.pass(weekMs);
+    await pause(10_000);
+    expect(new Set(eventsOf(test))).toEqual(new Set(["scrub-failed"]));
+  },
+);
+
+test("scrub: a segment that a compaction has misread once leaves the quarantine", async () => {
+  const test = await filled();
+  const { store } = replicaOf(test);
+  await test.run("del", "good");
+  await test.node.checkpoint();
+  await store.rotate();
+  corruptValue(test.disk, 3000);
+  await store.compactor.compact();
+  corruptValue(test.disk, 3000);
+  expect(test.node.metrics().corruption).toHaveLength(1);
+  await until(() => test.node.metrics().corruption.length === 0);
 });

@@ -2,20 +2,26 @@
  * Finds corruption in the store before a client needs the record. A pass verifies every segment,
  * slowly, and continues after a restart. A segment in which any read has failed is read again to
  * confirm it. If the corruption affects no live record, a compaction removes it. Otherwise the
- * finding stays, and `cluster/store-repair.ts` replaces the store.
+ * finding stays, and `cluster/store-repair.ts` replaces the store. A node that is alone first
+ * writes the records again that it has in its cache.
  *
  * Hazard: corruption that nobody reads outlasts the good copies. See
  * docs/decisions/0401-scrubbing-and-repair.md.
  * @module
  */
-import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import type { StrongroomError } from "../base/errors.ts";
 import type { Job } from "../base/job.ts";
 import { exponentialBackoff } from "../base/retry.ts";
 import { isSystemError } from "../platform/disk/path-errors.ts";
+import { type ClusterLog, liveOthers } from "../storage/log/cluster-log.ts";
 import type { Segment } from "../storage/store/segments/state/store-state.ts";
-import type { SegmentStore } from "../storage/store/segments/store.ts";
-import { checksumCodes, quarantineCodes } from "../storage/store/segments/worker/read-errors.ts";
+import {
+  isCorruption,
+  isUnreadable,
+  verificationError,
+} from "../storage/store/segments/worker/read-errors.ts";
 import type { ScrubStatus } from "./api/api.ts";
+import { type CacheParts, rewriteCached } from "./flush/cached-records.ts";
 import type { ReplicaJobs } from "./jobs.ts";
 import type { NodeContext, NodeSystem } from "./node-context.ts";
 
@@ -31,8 +37,12 @@ const retryMs = exponentialBackoff(5000, 600_000);
 /** The audit log has a hash of this many bytes of a corrupted file. */
 const evidenceBytes = 1 << 20;
 
-/** These errors occur only behind a valid checksum. */
-const forgeryCodes = ["CRYPTO_TAG_MISMATCH", "FILE_MAC_MISMATCH", "STORE_FOREIGN"] as const;
+/**
+ * True once corruption justifies a copy. An unreadable file gets 15 seconds to come back.
+ * @param attempts - The reads that have confirmed it, at intervals that double from 5 seconds.
+ */
+export const hasLasted = (error: StrongroomError, attempts: number): boolean =>
+  attempts >= (isUnreadable(error) ? 3 : 1);
 
 /** A number is the fraction of the store that has been verified so far. */
 export type Verdict = "intact" | "corrupted" | number;
@@ -47,29 +57,13 @@ interface Finding {
   deadBytes: number;
 }
 
-interface ScrubberParts {
+interface ScrubberParts extends CacheParts {
   readonly node: NodeContext;
-  readonly store: SegmentStore;
+  readonly cluster: ClusterLog | null;
+  readonly state: { readonly isRunning: boolean };
+  readonly space: { readonly isShort: boolean };
   readonly jobs: ReplicaJobs;
   readonly storageKeys: { readonly mayWrite: boolean };
-}
-
-/**
- * Describes a failed verification as STORE_DAMAGED or STORE_FORGED. A disk or a file system that
- * has its own checksums reports a mismatch as EIO.
- * @throws the error if it says nothing about the file, such as a lack of descriptors.
- */
-function corruptionIn(path: string, cause: unknown): StrongroomError {
-  if (isStrongroomError(cause, ...forgeryCodes))
-    return new StrongroomError("STORE_FORGED", cause.detail, { cause });
-  if (isStrongroomError(cause, ...checksumCodes, ...quarantineCodes))
-    return new StrongroomError("STORE_DAMAGED", cause.detail, { cause });
-  if (!isSystemError(cause)) throw cause;
-  const isLost = cause.code === "EIO" || cause.code === "ENOENT";
-  const code = isLost ? "STORE_DAMAGED" : "STORE_READ_FAILED";
-  const error = new StrongroomError(code, `${path}: ${cause.code}`, { cause });
-  if (isLost) return error;
-  throw error;
 }
 
 /**
@@ -144,7 +138,21 @@ export class Scrubber {
 
   /** True if the store has corruption that a compaction could not remove. */
   get isCorrupted(): boolean {
-    return this.found.size > 0 && this.current.some(({ attempts }) => attempts > 0);
+    return this.found.size > 0 && this.current.some((one) => hasLasted(one.error, one.attempts));
+  }
+
+  /** True if no failed read is waiting to be confirmed or repaired. */
+  get isClear(): boolean {
+    return this.parts.store.suspects.size === 0 && this.current.length === 0;
+  }
+
+  /** Reads the findings again, which may be minutes old. @returns true if one still holds. */
+  async confirm(signal: AbortSignal): Promise<boolean> {
+    for (const finding of this.current) {
+      if ((await this.verify(finding.segment, signal)) !== null) return true;
+      finding.retryAtMs = 0;
+    }
+    return false;
   }
 
   /** The confirmed corruption in one segment, or null. */
@@ -165,13 +173,12 @@ export class Scrubber {
    */
   verdictFor(id: string): Verdict {
     const { requests, passes } = this;
-    const { node, store } = this.parts;
+    const { node } = this.parts;
     if (this.isCorrupted) return "corrupted";
     const wanted = requests.get(id) ?? this.beginPass();
     requests.set(id, wanted);
     if (requests.size > requestsMax) requests.delete(requests.keys().next().value as string);
-    if (passes.completed >= wanted)
-      return store.suspects.size === 0 && this.current.length === 0 ? "intact" : 1;
+    if (passes.completed >= wanted) return this.isClear ? "intact" : 1;
     this.urgentUntilMs = node.clock.monotonicMs() + urgentMs;
     this.passJob.tick();
     const { reported } = this.passJob;
@@ -260,7 +267,8 @@ export class Scrubber {
     try {
       store.readManifest();
     } catch (cause) {
-      reportCorruption(node, corruptionIn("MANIFEST", cause));
+      if (!isCorruption(cause)) throw cause;
+      reportCorruption(node, cause);
       if (!storageKeys.mayWrite) return;
       await store.rewriteManifest();
       node.alarm("store-repaired", "the manifest was written again");
@@ -271,6 +279,7 @@ export class Scrubber {
    * Reads a segment in steps, and leaves at least half of the time to other work.
    * @param paced - Returns the milliseconds that a step of these bytes should take.
    * @returns its corruption. Null if it is intact or gone, or if `isOver` has ended the work.
+   * @throws an error that says nothing about the file, such as a lack of descriptors.
    */
   private async verify(
     segment: Segment,
@@ -291,11 +300,16 @@ export class Scrubber {
         if (!this.isListed(segment) || isOver()) return null;
         beganMs = clock.monotonicMs();
       }
+      // This ends the quarantine after a failed compaction.
+      segment.corruption = null;
       await scheduler.yieldNow();
       return null;
     } catch (cause) {
       signal.throwIfAborted();
-      return this.isListed(segment) ? corruptionIn(segment.path, cause) : null;
+      if (!this.isListed(segment)) return null;
+      const error = verificationError(segment.path, cause);
+      if (isCorruption(error)) return error;
+      throw error;
     }
   }
 
@@ -317,6 +331,13 @@ export class Scrubber {
       await node.scrubFile.save({ corrupted });
   }
 
+  /** A member prefers a copy, which restores every record, and counts towards the daily limit. */
+  private get usesCache(): boolean {
+    const { cluster, state, space, storageKeys } = this.parts;
+    const isAlone = cluster === null || liveOthers(cluster).length === 0;
+    return isAlone && state.isRunning && storageKeys.mayWrite && !space.isShort;
+  }
+
   /** A client may have overwritten or deleted the corrupted record since the last attempt. */
   private async retry(finding: Finding, signal: AbortSignal): Promise<void> {
     const { node, store, storageKeys } = this.parts;
@@ -324,6 +345,7 @@ export class Scrubber {
     const { number } = segment.header;
     const isBack = finding.attempts > 0 && (await this.verify(segment, signal)) === null;
     try {
+      if (!isBack && this.usesCache) await rewriteCached(this.parts, number, signal);
       if (!isBack && storageKeys.mayWrite && segment.deadBytes !== finding.deadBytes) {
         finding.deadBytes = segment.deadBytes;
         await store.compactor.replace(segment);

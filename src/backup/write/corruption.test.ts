@@ -15,6 +15,7 @@ async function filled() {
   await until(() => statusOf(test).baseMs > 0);
   await test.run("set", "bad", "x".repeat(3000));
   await test.node.checkpoint();
+  await test.node.engine.evictAll();
   return { ...test, disk, objects };
 }
 

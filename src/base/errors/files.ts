@@ -253,6 +253,18 @@ export const fileErrors = {
     kept: "this node keeps its files, which may hold the only good copy of some keys",
     todo: "start or upgrade the other nodes, and see docs/operations/corruption.md",
   },
+  STORE_REPAIR_QUEUED: {
+    retryable: true,
+    what: "this node needs a copy of the store, but another member is receiving one",
+    kept: "this node keeps its files until it is its turn",
+    todo: "wait; if the other member cannot finish its copy, repair it or stop it",
+  },
+  STORE_REPAIR_SPACE: {
+    retryable: true,
+    what: "another node's store would not fit on this node's disk, even in place of its own",
+    kept: "this node keeps its files",
+    todo: "enlarge the disk or delete other files on it; the copy then begins automatically",
+  },
   STORE_REPAIR_UNSAFE: {
     retryable: false,
     what:

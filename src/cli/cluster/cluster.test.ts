@@ -79,6 +79,11 @@ const unwell: readonly [string, readonly ClusterMember[], RegExp][] = [
     /^node c .*not running/,
   ],
   ["an unreachable node", [member("a"), member("b", { state: "unreachable" })], /at b:6382/],
+  [
+    "an unreachable leader, without blaming etcd",
+    [member("a", { leads: false, state: "unreachable" }), member("b")],
+    /^node a .* is unreachable/,
+  ],
   ["a halt", [member("a"), member("b", { state: "halted", problem: "[X]" })], /halted: \[X\]/],
   ["a full disk", [member("a", { problem: "[Y]" }), member("b")], /refuses writes: \[Y\]/],
   ["a node without its KEK", [member("a"), member("b", { problem: "it waits" })], /b .*it waits/],

@@ -38,7 +38,7 @@ import {
 } from "./log-match.ts";
 import { claimRecoveredSlots } from "./slot-check.ts";
 
-/** `reopen` means that the keyring file or the log has changed. */
+/** `reopen` means that the keyring file or the log has changed, or that the store may open now. */
 export type Entrance = "follow" | "reopen" | Senders;
 
 const otherCopy = "etcd has another copy of the database, so this data needs a cluster of its own";
@@ -92,6 +92,7 @@ export class Waiting {
       if (found instanceof StrongroomError) {
         this.wait(found);
         onWait();
+        if (this.replacement.isRereadDue) return "reopen";
       } else if (found !== null) {
         this.settledIn = null;
         this.log.wait(false);
@@ -233,6 +234,9 @@ export class Waiting {
     const chosen = await replacement.choose(replica, senders, mayKeep);
     if (chosen === null) return null;
     if (!(chosen instanceof StrongroomError) && chosen.members.length > 0) return chosen;
+    // The log would only lead to the same entry again.
+    const isDelayed = isStrongroomError(chosen, "STORE_REPAIR_QUEUED", "STORE_REPAIR_SPACE");
+    if (isDelayed && copyFrom > 1) return chosen;
     if (mayKeep) return "follow";
     if (chosen instanceof StrongroomError) return chosen;
     if (answers.length === 0) return new StrongroomError("NODE_NO_SENDER", this.held);

@@ -17,9 +17,12 @@ import { folders, markIncoming } from "../../replica/api/data-directory.ts";
 import { parseName } from "../../storage/store/segments/format/file-names.ts";
 import type { KeySource } from "../../storage/store/segments/format/segment-keys.ts";
 import { requireChecksums } from "../../storage/store/segments/recovery/verified-copy.ts";
+import {
+  isCorruption,
+  verificationError,
+} from "../../storage/store/segments/worker/read-errors.ts";
 import { decodeHeader, SnapshotChunks } from "./chunks.ts";
 import { emptyFolder, type FilePorts, ReceivedFiles } from "./files.ts";
-import { isCorruption } from "./send.ts";
 
 export interface Receiver extends FilePorts, KeySource {
   readonly senderId: string;
@@ -202,11 +205,12 @@ class IncomingFiles {
     try {
       for (const _ of requireChecksums(source, number)) await scheduler.yieldNow();
       return true;
-    } catch (cause) {
+    } catch (failure) {
+      const cause = verificationError(`${directory}/${this.name}`, failure);
       const lacksKey = isStrongroomError(cause, "CRYPTO_KEY_UNKNOWN");
       // The sender has verified the segment, unless it was asked not to.
       if (lacksKey && acceptCorrupted === undefined) return true;
-      if (!lacksKey && !isCorruption(cause)) throw cause;
+      if (!lacksKey && !isCorruption(cause)) throw failure;
       if (acceptCorrupted === undefined)
         throw new StrongroomError("STORE_DAMAGED", `as received: ${cause.detail}`, { cause });
       acceptCorrupted(number);

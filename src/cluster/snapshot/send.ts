@@ -6,13 +6,18 @@
  * @module
  */
 import { ByteWriter } from "../../base/bytes.ts";
-import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
+import { isDiskFull } from "../../formats/files/batch-file.ts";
+import { pathError } from "../../platform/disk/path-errors.ts";
 import { folders } from "../../replica/api/data-directory.ts";
 import type { HeldFiles, SnapshotNeed } from "../../replica/api/peer-network.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { manifestName, parseName } from "../../storage/store/segments/format/file-names.ts";
-import { checksumCodes, quarantineCodes } from "../../storage/store/segments/worker/read-errors.ts";
+import {
+  isCorruption,
+  verificationError,
+} from "../../storage/store/segments/worker/read-errors.ts";
 import { chunkTextBytes, encodeHeader, SnapshotChunks, snapshotSaltBytes } from "./chunks.ts";
 import { emptyFolder, fingerprintOf } from "./files.ts";
 
@@ -29,14 +34,10 @@ interface SentFile {
   close(): void;
 }
 
-/** True if a verification has failed because of a file's contents. */
-export const isCorruption = (error: unknown): error is StrongroomError =>
-  isStrongroomError(error, ...checksumCodes, ...quarantineCodes, "FILE_MAC_MISMATCH");
-
 /**
  * Yields the header, then the encrypted chunks.
  * @throws STORE_DAMAGED. If the node knows about the corruption, it sends nothing, so the receiver
- *   keeps its own store.
+ *   keeps its own store. STORE_DISK_FULL, STORE_READ_FAILED, DATA_DIR_UNUSABLE.
  */
 export async function* sendSnapshot(
   replica: Replica,
@@ -71,7 +72,8 @@ export async function* sendSnapshot(
       chunks.dispose();
     }
   } catch (cause) {
-    if (!isCorruption(cause)) throw cause;
+    if (isDiskFull(cause)) throw new StrongroomError("STORE_DISK_FULL", "", { cause });
+    if (!isCorruption(cause)) throw pathError(cause, options.dataDir);
     throw new StrongroomError("STORE_DAMAGED", cause.detail, { cause });
   } finally {
     await emptyFolder(replica.node, directory);
@@ -131,7 +133,19 @@ async function* texts(
       file.close();
     }
     disk.unlink(`${directory}/${name}`);
+    if (name.endsWith(".segment")) requireSpace(replica, directory);
   }
+}
+
+/**
+ * Gives up links that keep a full disk from being freed. The receiver keeps its complete files, and
+ * asks again. @throws STORE_DISK_FULL.
+ */
+function requireSpace({ node, space, store }: Replica, directory: string): void {
+  if (!space.isShort) return;
+  const linked = node.disk.list(directory).map(parseName);
+  if (linked.some(({ kind, number }) => kind === "segment" && !store.hasSegment(number)))
+    throw new StrongroomError("STORE_DISK_FULL", "the snapshot holds compacted segments");
 }
 
 /** Verifies the manifest, and returns a function that opens a linked file by its name. */
@@ -151,7 +165,15 @@ function openerOf({ node, store }: Replica, directory: string, acceptsCorruption
     }
     const file = node.disk.open(`${directory}/${name}`, { mode: "read" });
     const read = (target: Buffer): void => {
-      at += file.read(target, at);
+      try {
+        file.read(target, at);
+      } catch (cause) {
+        const error = verificationError(file.path, cause);
+        if (kind === "segment" || !isCorruption(error)) throw error;
+        // Nothing repairs a hint file while this node runs, and the receiver rebuilds it.
+        target.fill(0);
+      }
+      at += target.length;
     };
     const load = (length: number) => new Promise((done) => file.loadAsync(at, length, done));
     return { length: file.size(), load, read, close: () => file.close() };

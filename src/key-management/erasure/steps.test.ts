@@ -69,6 +69,7 @@ test("node: a paused re-encryption or a corrupted segment blocks the cycle", asy
   const { keys, replica, disk } = node;
   await node.run("set", "large", Buffer.alloc(20_000));
   await storeValue(node);
+  await replica.engine.evictAll();
   await keys.rotate(fresh(), "storage", 0);
   await keys.startRewrite(fresh(), 1, 1);
   await keys.pauseRewrite(fresh(), 1);

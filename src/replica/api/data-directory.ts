@@ -86,7 +86,7 @@ export function isUsed(disk: Disk, dataDir: string): boolean {
   return (disk.status(`${dataDir}/${folders.lock}`)?.bytes ?? 0) > 0;
 }
 
-/** Marks the store as incomplete or unusable. A cluster member deletes it at its next start. */
+/** Marks the store as incomplete. A cluster member deletes it at its next start. */
 export function markIncoming(disk: Disk, dataDir: string): void {
   disk.replaceFile(`${dataDir}/${folders.incoming}`, Buffer.alloc(0));
 }

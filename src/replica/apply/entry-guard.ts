@@ -21,6 +21,7 @@ import { budgetMax } from "../../state/keyspace/budget.ts";
 import type { EntryBudget } from "../../state/machine/entry-budget.ts";
 import type { ClusterLog } from "../../storage/log/cluster-log.ts";
 import type { LogEntry } from "../../storage/log/log.ts";
+import { isCorruption } from "../../storage/store/segments/worker/read-errors.ts";
 import type { Activity } from "../api/activity.ts";
 import type { CommittedEntry, LoggedEntry } from "../propose/logged-entry.ts";
 import type { Cause, Failure, ProgressFile } from "./progress-file.ts";
@@ -109,6 +110,8 @@ export class EntryGuard {
   /** The last previously failed entry that was reached, and the time at which it was reached. */
   private suspect = { index: 0, sinceMs: 0 };
   private isRetry = false;
+  /** True during a member's first attempt at an entry that it may not drop. */
+  private isFirstReplay = false;
   /** The work inside which the current entry is applied. */
   private outer = 0;
 
@@ -214,6 +217,11 @@ export class EntryGuard {
     this.omittedFrom = 0;
   }
 
+  /** Makes the next opening of the group ask for a snapshot. See `copyFrom`. */
+  requestCopy(index: number): void {
+    this.copyFrom = index;
+  }
+
   noteSnapshotSent(): void {
     this.snapshotSentMs = this.deps.clock.monotonicMs();
   }
@@ -236,6 +244,8 @@ export class EntryGuard {
     const isLimited = mayBeDropped && this.standingIndex !== index;
     const factor = isLimited ? 2 ** (failure?.count ?? 0) : Number.POSITIVE_INFINITY;
     this.isRetry = failure !== undefined && isPoison(failure);
+    this.isFirstReplay =
+      cluster !== null && failure === undefined && !progress.isUnacknowledged(session, index);
     this.remedy = null;
     budget.overrunFactor = factor;
     // If the addon was at fault, the entry will succeed without it.
@@ -255,11 +265,19 @@ export class EntryGuard {
 
   /** Records that the entry has thrown an exception, and chooses the `remedy`. */
   trip(error: unknown): void {
-    const { progress, watchdog, alarm, describe, activity } = this.deps;
+    const { progress, watchdog, alarm, describe, activity, cluster } = this.deps;
     watchdog?.endEntry();
     activity.leave(this.outer);
-    if (isStrongroomError(error, ...ofNewerVersion)) {
+    // A failed read is no evidence against the entry. See `cluster/entry-repair.ts`.
+    const isOfDisk = cluster !== null && isStrongroomError(error, "STORE_READ_FAILED");
+    if (isOfDisk || isStrongroomError(error, ...ofNewerVersion)) {
       progress.finish();
+      return;
+    }
+    // Like one crash, wrong bytes from one read may be a coincidence.
+    if (this.isFirstReplay && isCorruption(error)) {
+      progress.trip("crash");
+      this.remedy = "peer";
       return;
     }
     const cause: Cause = isStrongroomError(error, "REQUEST_OVERRAN") ? "budget" : "exception";

@@ -72,6 +72,13 @@ function backupProblems(members: readonly ClusterMember[]): string[] {
   });
 }
 
+/** A waiting node already reports the reason, and a running one that is silent may lead. */
+function lacksLeader(members: readonly ClusterMember[]): boolean {
+  return !members.some(
+    ({ leads, state, alive }) => leads || state === "waiting" || (alive && state === "unreachable"),
+  );
+}
+
 /** Omits what `machineProblems` reports: missing nodes, and the effects of a lost majority. */
 function problemsOnMachines(members: readonly ClusterMember[], report: MachineReport): string[] {
   const isCovered = ({ nodeId, state }: ClusterMember): boolean =>
@@ -79,7 +86,7 @@ function problemsOnMachines(members: readonly ClusterMember[], report: MachineRe
       ? report.machines.some((one) => one.nodeId === nodeId && one.condition !== "up")
       : state === "serving" && !report.hasMajority;
   const found = members.flatMap((one) => (isCovered(one) ? [] : (problemOf(one, members) ?? [])));
-  if (report.hasMajority && !members.some(({ leads, state }) => leads || state === "waiting"))
+  if (report.hasMajority && lacksLeader(members))
     found.unshift("there is no leader, so writes are unavailable: if this persists, read the logs");
   return found;
 }
@@ -91,8 +98,7 @@ export function problemsOfGroup(
 ): string[] {
   if (machines !== undefined) return problemsOnMachines(members, machines);
   const found = members.flatMap((member) => problemOf(member, members) ?? []);
-  // A waiting node already reports why there is no leader.
-  if (!members.some(({ leads, state }) => leads || state === "waiting"))
+  if (lacksLeader(members))
     found.unshift(
       "there is no leader, so writes are unavailable: check that a majority of etcd members are " +
         "running and responding",

@@ -480,6 +480,12 @@ export class ResidentSet {
   markFlushFailed(id: number): void {
     const { entries } = this;
     entries.setFlags(id, entries.flags(id) & ~(flag.flushing | flag.frozen));
+    this.markUnstored(id);
+  }
+
+  /** Makes the next flush write an entry, although it has not changed. */
+  markUnstored(id: number): void {
+    const { entries } = this;
     if ((entries.flags(id) & flag.dirty) !== 0) return;
     entries.setFlags(id, entries.flags(id) | flag.dirty);
     this.dirty.push(id);

@@ -204,6 +204,11 @@ export class SegmentStore implements Store {
     return this.storeState.index.find(physical, at) && this.storeState.index.placed;
   }
 
+  /** The number of the segment that has this live record, or 0. */
+  segmentOf(physical: Uint8Array, at: number): number {
+    return this.has(physical, at) ? this.storeState.index.segment : 0;
+  }
+
   count(keyspace: number): number {
     return this.storeState.index.keyspaceCounts.live(keyspace);
   }

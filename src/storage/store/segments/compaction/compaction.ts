@@ -44,7 +44,7 @@ import type { ManifestWriter, StoreKeysAndPaths } from "../state/manifest-writer
 import { forgetKeys, newSegment } from "../state/new-segment.ts";
 import type { Segment, StoreState } from "../state/store-state.ts";
 import { errorOf, type Job, type JobExecutor, type JobOutcome } from "../worker/jobs.ts";
-import { quarantineCodes } from "../worker/read-errors.ts";
+import { readFailureCodes } from "../worker/read-errors.ts";
 import { type CopyList, copyExpired, copyRowWords, copyWhole } from "../worker/record-copier.ts";
 import { placeRow } from "../worker/run-progress.ts";
 import { scanTarget } from "../worker/segment-scan.ts";
@@ -114,7 +114,7 @@ export class Compaction {
         }
       } catch (error) {
         await this.abandon();
-        if (!isStrongroomError(error, ...quarantineCodes)) throw error;
+        if (!isStrongroomError(error, ...readFailureCodes)) throw error;
         this.pace.quarantine(victim, error);
         return "aside";
       }

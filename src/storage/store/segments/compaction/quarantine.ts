@@ -1,7 +1,7 @@
 /**
  * Quarantines segments that a compaction could not read. Their files stay listed and readable as
  * far as possible, so nothing is lost, and other segments are still compacted. Corrupted segments
- * stay in quarantine until an operator repairs them. After a failed disk read (for example too few
+ * stay in quarantine until the scrubber clears them. After a failed disk read (for example too few
  * descriptors or too little memory) the segment is retried at growing intervals.
  * @module
  */

@@ -31,7 +31,7 @@ import type { Primitives } from "../../../../platform/crypto/primitives.ts";
 import type { OpenedRecord, StorageKeys } from "../../store.ts";
 import { outerCipherOf, segmentSubkey } from "../format/segment-keys.ts";
 import type { Segment } from "../state/store-state.ts";
-import { quarantineCodes } from "../worker/read-errors.ts";
+import { readFailureCodes } from "../worker/read-errors.ts";
 import { type Place, RecordFetcher } from "./fetcher.ts";
 import type { PageCacheWarmer } from "./page-cache-warmer.ts";
 import { type OpenSegment, RecordPrefetch } from "./prefetch.ts";
@@ -82,7 +82,7 @@ export class SegmentReader {
   /** Number of decrypted records, and of failed reads by error code. */
   readonly figures = {
     opened: 0,
-    failures: new Map<string, number>([...quarantineCodes, "STORE_READ_FAILED"].map((c) => [c, 0])),
+    failures: new Map<string, number>(readFailureCodes.map((c) => [c, 0])),
   };
   readonly fetcher: RecordFetcher;
   private readonly probe = Buffer.allocUnsafeSlow(scratchBytes);

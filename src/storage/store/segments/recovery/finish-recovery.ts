@@ -21,7 +21,7 @@ import { encodeHint, type HintEntries } from "../format/hint.ts";
 import { FileKeys } from "../format/segment-keys.ts";
 import type { ManifestWriter, StoreKeysAndPaths } from "../state/manifest-writer.ts";
 import type { Segment } from "../state/store-state.ts";
-import { quarantineCodes } from "../worker/read-errors.ts";
+import { readFailureCodes } from "../worker/read-errors.ts";
 import type { Recovered, Tail } from "./recover.ts";
 import { readSegment } from "./segment-files.ts";
 
@@ -109,7 +109,7 @@ function* rebuildHint(disk: Disk, input: StoreKeysAndPaths, segment: Segment): G
   try {
     ({ entries } = yield* readSegment({ ...input, disk }, segment, segment));
   } catch (error) {
-    if (!isSystemError(error) && !isStrongroomError(error, ...quarantineCodes)) throw error;
+    if (!isSystemError(error) && !isStrongroomError(error, ...readFailureCodes)) throw error;
     // A hint is optional, so writing goes on. Whoever needs the segment's records gets the error.
     return;
   }

@@ -16,6 +16,7 @@ import { macBytes } from "../format/header.ts";
 import { type HintEntries, toDecodedHint } from "../format/hint.ts";
 import { type ManifestSegment, type ManifestState, readState } from "../format/manifest.ts";
 import { type LoadedSegment, type Segment, StoreState } from "../state/store-state.ts";
+import { openingError, reading } from "../worker/read-errors.ts";
 import { runSteps } from "../worker/segment-scan.ts";
 import { estimateKeys } from "./estimate-keys.ts";
 import { readHint, readSegment, readSegmentHeader, type StoreFiles } from "./segment-files.ts";
@@ -87,7 +88,8 @@ export function* recoverInSteps(
   progress: LoadProgress,
 ): Generator<number, Recovered> {
   const { primitives, keys, disk, directory, place } = input;
-  const read = readState(primitives, keys, disk, directory, place);
+  const readManifest = () => readState(primitives, keys, disk, directory, place);
+  const read = reading(`${directory}/${manifestName}`, readManifest, openingError);
   const manifest = read?.state ?? emptyState;
   const manifestKeyId = read?.keyId ?? 0;
   const signed = input.requireSealed || input.requireCutover === true;
@@ -175,7 +177,11 @@ class Recovery {
     progress.total = segments.reduce((sum, { length }) => sum + length, 0);
     this.storeState.index.shards.reserve(yield* estimateKeys(this.input, segments));
     for (const listed of segments) {
-      yield* this.segment(listed);
+      try {
+        yield* this.segment(listed);
+      } catch (cause) {
+        throw openingError(segmentPath(this.input.directory, listed.number), cause);
+      }
       progress.done += listed.length;
       yield segmentUnits;
     }

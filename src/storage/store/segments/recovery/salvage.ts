@@ -24,6 +24,7 @@ import {
 } from "../../../../formats/files/manifest.ts";
 import { manifestKind, manifestPath, segmentPath } from "../format/file-names.ts";
 import { decodeManifestEntries, type ManifestState } from "../format/manifest.ts";
+import { openingError, reading } from "../worker/read-errors.ts";
 import { type FrameSource, unverifiedFrames } from "./segment-files.ts";
 
 interface Salvaged {
@@ -42,7 +43,8 @@ function manifestOf(disk: Disk, directory: string): UnverifiedManifest | null {
       "FILE_MANIFEST_DAMAGED",
       `${path} is too large or not a regular file`,
     );
-  return readUnverified(manifestKind, disk.readFile(path), path);
+  const bytes = reading(path, () => disk.readFile(path), openingError);
+  return readUnverified(manifestKind, bytes, path);
 }
 
 /**

@@ -12,7 +12,7 @@ import { kindCommit } from "../../../../formats/codec/record.ts";
 import { blockBytes } from "../../../../formats/files/framing.ts";
 import { manifestPath, segmentPath } from "../format/file-names.ts";
 import { type ManifestState, readState } from "../format/manifest.ts";
-import { reading } from "../worker/read-errors.ts";
+import { isCorruption, reading, verificationError } from "../worker/read-errors.ts";
 import { type FrameSource, type StoreFiles, unverifiedFrames } from "./segment-files.ts";
 import { type ListedSegment, requireIntact } from "./verify.ts";
 
@@ -20,12 +20,14 @@ const pieceBytes = 256 * 1024;
 /** The verification reads up to two of its windows beyond the copy. */
 const aheadBytes = 2 << 20;
 
-/** The manifest's bytes, and what they say. @throws the errors of `readState`. */
+/** The manifest's bytes, and what they say. @throws a `verificationError`. */
 export function readVerifiedManifest(files: StoreFiles): { bytes: Buffer; state: ManifestState } {
   const { disk, directory, primitives, keys, place } = files;
-  const bytes = disk.readFile(manifestPath(directory));
-  const once = { status: (path: string) => disk.status(path), readFile: () => bytes };
-  const read = readState(primitives, keys, once, directory, place);
+  const path = manifestPath(directory);
+  const bytes = reading(path, () => disk.readFile(path), verificationError);
+  const once = { status: () => disk.status(path), readFile: () => bytes };
+  const decode = () => readState(primitives, keys, once, directory, place);
+  const read = reading(path, decode, verificationError);
   assert(read !== null, "the manifest has just been read");
   return { bytes, state: read.state };
 }
@@ -43,10 +45,10 @@ export class VerifiedSegment {
   private copiedTo = 0;
   private loadedTo = 0;
 
-  /** @param failed - Called before `read` throws. */
+  /** @param failed - Called before `read` reports corruption. */
   constructor(files: StoreFiles, listed: ListedSegment, failed: () => void) {
     const path = segmentPath(files.directory, listed.number);
-    this.file = files.disk.open(path, { mode: "read" });
+    this.file = reading(path, () => files.disk.open(path, { mode: "read" }), verificationError);
     this.length = listed.length;
     this.failed = failed;
     const read = (target: Uint8Array, at: number): number => {
@@ -72,7 +74,7 @@ export class VerifiedSegment {
   /**
    * Fills `target` with the next bytes. The last bytes are returned only if the whole segment is
    * intact, so a copy that is complete is also correct.
-   * @throws the errors of `requireIntact`; STORE_READ_FAILED.
+   * @throws a `verificationError`.
    */
   read(target: Buffer): void {
     const end = this.copiedTo + target.length;
@@ -80,8 +82,9 @@ export class VerifiedSegment {
     try {
       while (this.verifiedTo < end && this.steps.next().done !== true);
       this.fill(target, this.copiedTo);
-    } catch (error) {
-      this.failed();
+    } catch (cause) {
+      const error = verificationError(this.file.path, cause);
+      if (isCorruption(error)) this.failed();
       throw error;
     }
     this.copiedTo = end;
@@ -109,7 +112,7 @@ export class VerifiedSegment {
     const { file, length } = this;
     const at = number * pieceBytes;
     const piece = Buffer.allocUnsafeSlow(Math.min(pieceBytes, length - at));
-    if (reading(file.path, () => file.read(piece, at)) < piece.length)
+    if (file.read(piece, at) < piece.length)
       throw new StrongroomError("STORE_DAMAGED", `${file.path} is shorter than ${length} bytes`);
     this.pieces.set(number, piece);
     return piece;
