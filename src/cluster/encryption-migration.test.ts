@@ -111,6 +111,14 @@ test.each([0, 1, 3])("migration: step %i is refused while a member is down", slo
   expect(hasPlaintext("b")).toBe(false);
 });
 
+test.each([0, 1, 3])("migration: step %i works once a lost member is removed", slow, async (n) => {
+  await runSteps(0, n);
+  await cluster.kill(b);
+  await a.node.cluster?.remove("b");
+  await runSteps(n);
+  expect([hasPlaintext("a"), isInLog()]).toEqual([false, false]);
+});
+
 test("migration: a follower's plaintext prevents the log cutover", slow, async () => {
   await replicaOf(b).store.compactor.stop();
   await runSteps(0, 3);

@@ -132,3 +132,20 @@ test("remove group: it is not marked as removed while its log may be open elsewh
   await fence(null, "closed");
   expect(markRemoved).toHaveBeenCalledWith(2);
 });
+
+test("remove group: two lost groups are removed one after the other", async () => {
+  const { rows, owned, deps: intact } = cluster([0]);
+  rows[0].set("group:1", `${"cd".repeat(16)} 5001`);
+  const fail = () => Promise.reject(new Error("no response"));
+  const sideOf = (group: number) =>
+    group === 0 ? intact.sideOf(0) : { state: fail, change: fail };
+  const deps = { ...intact, sideOf };
+  await expect(removeGroup(deps, 2, true, 0)).rejects.toThrow("add --also-lost 1");
+  await expect(removeGroup(deps, 2, true, 0, [1])).rejects.toThrow("without --give-slots-to");
+  const running = { ...deps, running: [0, 1] };
+  await expect(removeGroup(running, 2, true, undefined, [1])).rejects.toThrow("1 is running");
+  await removeGroup(deps, 2, true, undefined, [1]);
+  expect(owned()[0]).toBe("0-99");
+  await removeGroup({ ...deps, groups: [0, 1] }, 1, true, 0);
+  expect([owned()[0], deps.fence.mock.calls]).toEqual(["0-16383", [[2], [1]]]);
+});

@@ -110,6 +110,7 @@ async function changeAll(sides: readonly Side[], changesOf: (state: SlotState) =
  * @param force - Do not contact the group itself, because its nodes are gone. The other groups must
  *   still own all slots, unless there is an heir.
  * @param heir - The group that takes the remaining slots, without their keys.
+ * @param alsoLost - Further groups that cannot take part. The last removal names the heir.
  * @throws GROUP_REMOVAL_REFUSED, SLOTS_GROUP_UNKNOWN, CLUSTER_NO_LEADER, PEER_UNREACHABLE, and the
  *   errors of `fence`.
  */
@@ -118,18 +119,31 @@ export async function removeGroup(
   group: number,
   force: boolean,
   heir?: number,
+  alsoLost: readonly number[] = [],
 ): Promise<void> {
+  const isOneOfSeveral = alsoLost.length > 0;
+  if (isOneOfSeveral) {
+    // The slots of the lost groups cannot be told apart, and the others are not fenced yet.
+    if (!force || heir !== undefined) refuse("--also-lost needs --force, without --give-slots-to");
+    for (const one of [group, ...alsoLost])
+      if (deps.running.includes(one)) refuse(`group ${one} is running, so its keys are not lost`);
+  }
   if (heir !== undefined) {
     if (heir === group || !deps.groups.includes(heir))
       throw new StrongroomError("SLOTS_GROUP_UNKNOWN", `group ${heir}`);
     if (deps.running.includes(group)) refuse("its nodes are running, so its keys are not lost");
   }
-  const others = deps.groups.filter((one) => one !== group).map(deps.sideOf);
+  const asked = deps.groups.filter((one) => one !== group && !alsoLost.includes(one));
+  const others = asked.map(deps.sideOf);
   const read = (): Promise<SlotState[]> => Promise.all(others.map((side) => side.state()));
-  const first = await read();
+  const first = await read().catch((error) => {
+    const down = asked.filter((one) => !deps.running.includes(one)).join();
+    if (!force || down === "") throw error;
+    refuse(`group ${down} is down too: start it or, if its data is lost, add --also-lost ${down}`);
+  });
   const listed = first.flatMap(({ rows }) => readGroupList(rows).get(group) ?? []);
   if (listed.length === 0) throw new StrongroomError("SLOTS_GROUP_UNKNOWN", `group ${group}`);
-  requireAllKnown(first, [...deps.groups, group]);
+  requireAllKnown(first, [...deps.groups, group, ...alsoLost]);
   if (!force && !listed.some(({ removed }) => removed)) await refuseMigrations(deps.sideOf(group));
   const states = await read();
   const isMigrating = states.some((state) => partnersOf(state).includes(group));
@@ -137,7 +151,7 @@ export async function removeGroup(
     refuse("a slot migration is still in progress");
   const lost = orphansIn(states);
   if (heir !== undefined) requireQuiet(await read(), lost, group);
-  else if (lost.includes(1))
+  else if (lost.includes(1) && !isOneOfSeveral)
     refuse("the other groups do not own all slots; if its data is lost, add --give-slots-to");
   const changesOwners = isMigrating || lost.includes(1);
   // If a node of the group does come back, it must not serve these slots as well.

@@ -282,7 +282,7 @@ export class MemberView implements ClusterMembership {
     await fenceGroup(groups.directory, group, check, home);
   }
 
-  async removeGroup(group: number, { force, heir, home }: GroupRemoval): Promise<void> {
+  async removeGroup(group: number, { force, heir, alsoLost, home }: GroupRemoval): Promise<void> {
     // The other groups close their links to this node before the last one has answered.
     if (group === this.groups?.own)
       throw new StrongroomError(
@@ -297,7 +297,7 @@ export class MemberView implements ClusterMembership {
       fence: (number: number) => this.fence(number, home),
       sideOf: (number: number) => this.slotsOf(number),
     };
-    await removeGroup(deps, group, force, heir);
+    await removeGroup(deps, group, force, heir, alsoLost);
   }
 
   slotsOf(group: number): RemoteSide {

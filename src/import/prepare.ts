@@ -18,7 +18,7 @@ import { keyCounts, type Route, type Target, takenOver } from "./target.ts";
 import { listMissingCommands, warnOfOtherMode } from "./usage.ts";
 
 /** An import that is loading keys updates its record about once per second. */
-const quietMs = 2500;
+export const quietMs = 2500;
 
 const cacheFactor = 1.5;
 /** The disk holds the write-ahead log, and up to twice the data until compaction has run. */
@@ -100,7 +100,8 @@ function filledError({ request }: Plan, states: readonly GroupState[], records: 
   const count = states.reduce((sum, { keys }) => sum + keys, -recordCount);
   if (request.filled === "flush") return null;
   if (recordCount === 0 && (request.filled === "merge" || count === 0)) return null;
-  const more = recordCount === 0 ? "" : ", and another import is unfinished";
+  const more =
+    recordCount === 0 ? "" : ", and another import is unfinished (--without-source ends it)";
   return new StrongroomError("IMPORT_TARGET_FILLED", `${count} keys${more}`);
 }
 

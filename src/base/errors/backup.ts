@@ -109,7 +109,8 @@ export const backupErrors = {
     kept: "the KEK was not removed",
     todo:
       "repair the destination, or run `strongroom backup rewrap TIMELINE`; if another database " +
-      "writes it, or if it only needs to open with the old KEK, add --ignore-backup",
+      "writes it, if it is permanently gone, or if it only needs to open with the old KEK, " +
+      "add --ignore-backup",
   },
   BACKUP_NOT_CONFIGURED: {
     retryable: false,

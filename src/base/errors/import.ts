@@ -68,7 +68,7 @@ export const importErrors = {
     kept: "the source was not changed, and the target has all changes up to the interruption",
     todo:
       "check the address, and that the source still has its data after a restart. Then restart " +
-      "the import with --flush",
+      "the import with --flush. If its data is lost, keep the target's with --without-source",
   },
   IMPORT_PSYNC_REFUSED: {
     retryable: false,
@@ -122,7 +122,9 @@ export const importErrors = {
     retryable: true,
     what: "the source cannot be read",
     kept: "the source was not changed, and the target keeps what was already imported",
-    todo: "fix the cause, then repeat the command, which resumes where possible",
+    todo:
+      "fix the cause, then repeat the command, which resumes where possible. If the source is " +
+      "permanently gone, add --without-source, so that the imported keys can expire",
   },
   IMPORT_TARGET_FAILED: {
     retryable: true,

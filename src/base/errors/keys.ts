@@ -203,7 +203,9 @@ export const keyErrors = {
     retryable: true,
     what: "the KEK cannot be reached or read at the moment",
     kept: "nothing was decrypted or changed",
-    todo: "check the device or service that holds the KEK",
+    todo:
+      "check the device or service that holds the KEK; " +
+      "if it is permanently gone, keep the nodes running, and replace it with `keys rewrap`",
   },
   KEK_DRIVER_MISSING: {
     retryable: false,

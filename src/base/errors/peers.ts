@@ -84,7 +84,8 @@ export const peerErrors = {
     kept: "the request was not executed, and all acknowledged writes are in the log",
     todo:
       "try again; if this persists for more than a few seconds, check that a majority of etcd " +
-      "members and at least one Strongroom node are running and can reach each other",
+      "members and at least one Strongroom node are running and can reach each other; " +
+      "`strongroom health` says what to do if they are permanently gone",
   },
   CLUSTER_NODE_UNKNOWN: {
     retryable: false,
@@ -385,7 +386,9 @@ export const peerErrors = {
     retryable: true,
     what: "a slot migration is already in progress in this group",
     kept: "nothing was changed, and the other migration continues",
-    todo: "wait for it to finish (see `strongroom cluster slots`), then try again",
+    todo:
+      "wait for it to finish (see `strongroom cluster slots`), then try again; " +
+      "if the other group is permanently gone, run `strongroom cluster remove-group N --force`",
   },
   SLOTS_NOT_OWNED: {
     retryable: false,
@@ -473,7 +476,8 @@ export const peerErrors = {
     kept: "its nodes admit no clients and keep trying, and the other groups are unchanged",
     todo:
       "make sure that a group with slots is running, which in a new cluster must be group 0; " +
-      "check that both groups have the same directory and KEK, and reach each other's peer ports",
+      "check that both groups have the same directory and KEK, and reach each other's peer " +
+      "ports; if all other groups are permanently gone, discard this one and restore their backup",
   },
   JOIN_GROUP_OPEN: {
     retryable: false,
@@ -489,7 +493,8 @@ export const peerErrors = {
     kept: "the group and its data stay in the cluster",
     todo:
       "move all its slots away with `cluster move`, delete its queues if it has any, wait a " +
-      "moment, and repeat the command",
+      "moment, and repeat the command; " +
+      "if its nodes are permanently gone, use --force",
   },
   SLOTS_MOVE_FAILED: {
     retryable: true,

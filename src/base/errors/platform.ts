@@ -21,7 +21,9 @@ export const platformErrors = {
     retryable: true,
     what: "the backup destination is not responding",
     kept: "objects that were stored before are not affected",
-    todo: "check the network, the proxy and the service, or that the directory is mounted",
+    todo:
+      "check the network, the proxy and the service, or that the directory is mounted; " +
+      "if it is permanently gone, restart the nodes with another --backup",
   },
   DESTINATION_REFUSED: {
     retryable: false,

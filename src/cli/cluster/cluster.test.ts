@@ -101,6 +101,14 @@ test("cluster: doctor is silent about a healthy cluster, also with one copy on p
   expect(problemsOf([member("a")], 1)).toEqual([]);
 });
 
+test("cluster: doctor names the exit for a group only if none of its nodes runs", () => {
+  const stopped = member("c", { group: 1, alive: false, state: "stopped" });
+  const told = (...more: (typeof stopped)[]) =>
+    problemsOf([member("a"), ...more], 1, [0, 1]).join();
+  for (const text of [told(), told(stopped)]) expect(text).toContain("remove-group 1 --force");
+  expect(told(stopped, member("d", { group: 1 }))).not.toContain("remove-group");
+});
+
 test("cluster: doctor reports forks, the newest data, and the KEKs of every node", () => {
   const node = (nodeId: string, index: number, lacks: string[], kekProblems: string[] = []) => {
     const directory = { directoryEndpoints: [], directoryId: "", directoryProblem: "" };

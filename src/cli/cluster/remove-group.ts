@@ -21,11 +21,24 @@ async function remove(context: CliContext, parts: HomeParts, group: number, opti
   const isDestroyed = options.homeDestroyed === true;
   if ((access !== null || isDestroyed) && !force)
     throw new StrongroomError("CONFIG_INVALID", "--home and --home-destroyed need --force");
-  const { groups } = await (await clientOf(context, options)).getStatus();
+  const named = options.alsoLost === undefined ? [] : String(options.alsoLost).split(",");
+  const alsoLost = named.map((one) => numberOf({ "also-lost": one }, "also-lost"));
+  const own = await clientOf(context, options);
+  const { members } = await own.getCluster({ runningOnly: true });
+  const serving = members.filter(({ state }) => state === "serving").map((one) => one.group);
+  const groups = [...serving, ...(await own.getStatus()).groups];
   const connect = () => clientOf(context, { ...options, group: groups.find((n) => n !== group) });
   const send = (homeClosed: boolean): Promise<unknown> => {
     const requestId = context.random.public(16).toString("hex");
-    const request = { group, force, ...heir, homeClosed, homeNamed: access !== null, requestId };
+    const request = {
+      group,
+      force,
+      ...heir,
+      alsoLost,
+      homeClosed,
+      homeNamed: access !== null,
+      requestId,
+    };
     return retryOutages(context, async () => (await connect()).removeGroup(request));
   };
   try {
@@ -39,6 +52,9 @@ async function remove(context: CliContext, parts: HomeParts, group: number, opti
   }
   print(context, options, { group }, () => [
     `group ${group} has been removed: stop its nodes and delete their data directories`,
+    ...(alsoLost.length === 0
+      ? []
+      : ["its slots have no owner until you remove the last lost group with --give-slots-to"]),
   ]);
 }
 
@@ -50,6 +66,7 @@ export function addRemoveGroup(cluster: Command, context: CliContext, parts: Hom
     )
     .argument("<group>", "number of the group")
     .option("--force", "do not contact the group itself, because its nodes are gone")
+    .option("--also-lost <groups>", "with --force: other lost groups that you will remove next")
     .option(
       "--give-slots-to <group>",
       "with --force, if the group's data is permanently lost: the group that takes over its " +

@@ -92,8 +92,12 @@ function checkOptions(options: Options, isLive: boolean): void {
   for (const [one, other] of conflicts)
     if (options[one] && options[other])
       throw invalid(`--${one} and --${other} are mutually exclusive`);
+  const other = ["flush", "merge", "check", "compare"].find((name) => options[name]);
+  if (options.withoutSource && other !== undefined)
+    throw invalid(`--without-source and --${other} are mutually exclusive`);
   if (isLive && options.merge) throw invalid("--merge works only with an RDB file");
-  if (!isLive && options.finish) throw invalid("--finish works only with a running Redis server");
+  if (!isLive && options.finish && !options.withoutSource)
+    throw invalid("--finish works only with a running Redis server");
   if (isLive && options.compare && options.flush && !options.finish)
     throw invalid("--compare with --flush needs --finish, or the import would never end");
 }
@@ -104,17 +108,10 @@ interface Steps {
   compare(): Promise<number>;
 }
 
-async function stepsOf(
-  context: CliContext,
-  source: string,
-  options: Options,
-  report: Report,
-): Promise<Steps> {
+function requestOf(context: CliContext, options: Options, report: Report): ImportRequest {
   const { to } = options;
-  const isLive = /^rediss?:/.test(source);
-  checkOptions(options, isLive);
   const filled: Filled = options.flush ? "flush" : options.merge ? "merge" : "refuse";
-  const common: ImportRequest = {
+  return {
     target:
       typeof to === "string"
         ? endpointOf(context, options, to, targetOptions)
@@ -125,7 +122,17 @@ async function stepsOf(
     skips: options.skipUnsupported === true,
     checks: options.check === true,
   };
-  if (!isLive) {
+}
+
+const isServer = (source: string): boolean => /^rediss?:/.test(source);
+
+async function stepsOf(
+  context: CliContext,
+  source: string,
+  options: Options,
+  common: ImportRequest,
+): Promise<Steps> {
+  if (!isServer(source)) {
     const { importFile, compareFile } = await import("../../import/file/import.ts");
     const request = { ...common, path: source };
     return { move: () => importFile(request), compare: () => compareFile(request) };
@@ -146,6 +153,16 @@ async function run({ move, compare }: Steps, options: Options, report: ImportRep
     else report.note(`the import is complete${keys === 0 ? "" : `: ${keys} keys`}`);
   }
   if (options.compare) report.note(`compared ${await compare()} keys: no difference`);
+}
+
+async function runWithoutSource(request: ImportRequest, report: ImportReport): Promise<void> {
+  const { endWithoutSource } = await import("../../import/without-source.ts");
+  if (!(await endWithoutSource(request))) return report.note("the target has no unfinished import");
+  report.note(
+    "the import has ended, and all keys have their real expiry times; changes that had not " +
+      "arrived from the source are missing",
+  );
+  if (report.hasDifferences && !request.skips) throw new StrongroomError("IMPORT_INEXACT");
 }
 
 const examples = `
@@ -184,6 +201,7 @@ export function addImport(program: Command, context: CliContext, stop: StopReque
     .option("--to <url>", "the target (default: the node on this machine)")
     .option("--config <path>", "configuration file, as for `serve`, to find that node's port")
     .option("--finish", "finish the import as soon as the target has caught up with the source")
+    .option("--without-source", "if the source is permanently gone: finish with what has arrived")
     .option("--check", "list everything that would prevent the import, without changing anything")
     .option(
       "--compare",
@@ -209,7 +227,10 @@ export function addImport(program: Command, context: CliContext, stop: StopReque
     stop.catchSignals();
     const report = new ImportReport(context, stop);
     try {
-      await run(await stepsOf(context, source, options, report), options, report);
+      checkOptions(options, isServer(source));
+      const request = requestOf(context, options, report);
+      if (options.withoutSource) await runWithoutSource(request, report);
+      else await run(await stepsOf(context, source, options, request), options, report);
     } finally {
       report.end();
     }

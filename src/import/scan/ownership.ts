@@ -23,7 +23,7 @@ const connectionPrefix = "strongroom-import-";
 /** Replaces the record atomically. `change` may be called several times. */
 export async function updateRecord(
   client: RedisClient,
-  { recordKey }: Route,
+  { recordKey }: Pick<Route, "recordKey">,
   change: (present: ImportRecord | null) => ImportRecord,
 ): Promise<ImportRecord> {
   for (;;) {

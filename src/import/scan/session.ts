@@ -69,6 +69,9 @@ export class ScanSession {
     assert(this.clients.length === 0, "a session is run twice");
     try {
       const keeper = await this.connect(task.route.group);
+      // The import may have been ended because the source no longer responds.
+      const record = await readRecord(keeper, task.route.recordKey);
+      if (task.isOwner && record?.owner !== task.request.owner) throw takenOver();
       for (const master of await mastersOf(task.request.source)) await this.addFollower(master);
       await this.claim(keeper);
       await together([this.work(keeper, copied), this.beat(keeper)], () => report.stop());

@@ -41,6 +41,8 @@ export function listedErasures(replica: ErasureReplica): Buffer[] {
 export const readListed = (bytes: Uint8Array): MarkedOrder =>
   JSON.parse(Buffer.from(bytes).toString());
 
+const ifGone = "if it is permanently gone, restart the nodes with another --backup";
+
 /**
  * The next steps delete log entries, which would leave a gap in the backup while uploads are
  * failing.
@@ -49,7 +51,7 @@ export const readListed = (bytes: Uint8Array): MarkedOrder =>
 export function requireUploads(replica: ErasureReplica): void {
   const problem = uploadProblem(replica);
   if (problem !== null)
-    throw new StrongroomError("ERASE_BLOCKED", `the backup is failing: ${problem}`);
+    throw new StrongroomError("ERASE_BLOCKED", `the backup is failing: ${problem}; ${ifGone}`);
 }
 
 /** Null unless the backup's uploads are failing. */

@@ -10,6 +10,7 @@ import { assert } from "../../base/assert.ts";
 import { Signer } from "../../crypto/signature.ts";
 import { opaqueSince } from "../../replica/keystate/old-format.ts";
 import type { CycleRow } from "../../replica/shared/erasure-rows.ts";
+import { readGroupList } from "../../state/keyspace/slots/group-list.ts";
 import { hasUnknownBackup } from "../backup-keys.ts";
 import type { OldBackups } from "./backups.ts";
 import { type Statement, signedBytes, signStatement } from "./certificate.ts";
@@ -73,6 +74,10 @@ function factsOf(replica: ErasureReplica, cycle: CycleRow): Omit<Statement, "pub
   const previous =
     last === null ? null : node.primitives.sha256(signedBytes(JSON.parse(last.text)));
   const covered = erasures.list("erasure").filter((one) => one.cycle === cycle.number);
+  // A group that was removed during the erasure will never sign its statement.
+  const listed = readGroupList(replica.engine.slots.rows);
+  const involved = new Set(covered.flatMap(({ groups }) => groups));
+  const removed = [...involved].filter((group) => listed.get(group)?.removed);
   const checked = new Set(cycle.nodes.map(({ nodeId }) => nodeId));
   return {
     group: ownGroup(replica),
@@ -85,14 +90,18 @@ function factsOf(replica: ErasureReplica, cycle: CycleRow): Omit<Statement, "pub
     erasures: covered.map(({ id, requestedMs, keys, groups, slots }) => {
       // Slots that arrived later were searched by their former group, or were lost with it.
       const all = joinSlots([slots, servedSlots(replica)]);
-      return { id, requested: timeOf(requestedMs), keys, groups, slots: all };
+      const left = groups.filter((group) => !removed.includes(group));
+      return { id, requested: timeOf(requestedMs), keys, groups: left, slots: all };
     }),
     retiredKeys: cycle.keys,
     nodes: cycle.nodes,
     removedNodes: Object.values(cycle.holders).filter((name) => !checked.has(name)),
     oldestBackup: backup === null ? null : timeOf(backup.status().oldestMs),
     keksToDestroy: cycle.keks,
-    unchecked: uncheckedOf(replica, cycle),
+    unchecked: [
+      ...removed.map((group) => `the files of group ${group}, which has been removed`),
+      ...uncheckedOf(replica, cycle),
+    ],
     previous: previous?.toString("hex") ?? null,
   };
 }

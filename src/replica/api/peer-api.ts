@@ -137,6 +137,8 @@ export interface GroupRemoval {
   readonly force: boolean;
   /** The group that takes over the slots of a lost group, without their keys. */
   readonly heir?: number | undefined;
+  /** Further lost groups, which are not contacted either. */
+  readonly alsoLost?: readonly number[];
   /**
    * `closed`: the operator has closed the group's log in its own etcd, or that etcd is gone.
    * `named`: the operator will do so once all other checks have passed. `shared`: the log must be

@@ -80,9 +80,9 @@ export async function beginMigration(
 /** @throws CLUSTER_NONE, and the errors of `ClusterMembership.removeGroup`. */
 export async function removeGroup(
   { cluster }: AdminBackend,
-  { group, force, heir, homeClosed, homeNamed }: RemoveGroupRequest,
+  { group, force, heir, alsoLost, homeClosed, homeNamed }: RemoveGroupRequest,
 ) {
   if (cluster === null || cluster.groups === null) throw new StrongroomError("CLUSTER_NONE");
   const home = homeClosed ? "closed" : homeNamed ? "named" : "shared";
-  await cluster.removeGroup(group, { force, heir, home });
+  await cluster.removeGroup(group, { force, heir, alsoLost, home });
 }

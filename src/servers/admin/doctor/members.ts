@@ -109,6 +109,10 @@ export function problemsOfGroup(
   return found;
 }
 
+const ifGroupIsLost = (group: number): string =>
+  "If its data is permanently lost, restore its backup, or give up its keys with " +
+  `\`strongroom cluster remove-group ${group} --force --give-slots-to GROUP\``;
+
 /**
  * @param copies - The `copies` setting. If it is 1, a group may intentionally have only one node.
  * @param known - The numbers of all groups, including those without a member in the directory.
@@ -122,13 +126,16 @@ export function problemsOf(
   const groups = groupsOf(members);
   const found = groups.flatMap(([group, nodes]) => {
     const inGroup = groups.length === 1 ? "" : `group ${group}: `;
-    return problemsOfGroup(nodes, copies, machines).map((problem) => inGroup + problem);
+    const problems = problemsOfGroup(nodes, copies, machines);
+    if (nodes.every(({ alive, state }) => !alive && ["stopped", "unreachable"].includes(state)))
+      problems.push(`none of its nodes is running. ${ifGroupIsLost(group)}`);
+    return problems.map((problem) => inGroup + problem);
   });
   const absent = known.filter((number) => !members.some(({ group }) => group === number));
   for (const group of absent)
     found.push(
       `group ${group}: none of its nodes is visible: start them, and check their etcd and their ` +
-        "--directory-etcd",
+        `--directory-etcd. ${ifGroupIsLost(group)}`,
     );
   const served = groups
     .map(([, [node]]) => parseSlots(node?.slots ?? "none"))

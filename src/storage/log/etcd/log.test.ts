@@ -71,3 +71,12 @@ test("log: a page stays small after small entries, because large ones may follow
   expect(await Array.fromAsync(log.follow(2 as LogIndex, log.last))).toHaveLength(499);
   expect(Math.max(...limits)).toBe(32);
 });
+
+test("log: another node takes over if the successor of a handover is gone", async () => {
+  const etcd = new ModelEtcd();
+  addMember(etcd);
+  etcd.put(keys.leader, `>${other}`);
+  const { log, follow } = await logOn(etcd);
+  expect([await follow(), log.leads]).toEqual([2, true]);
+  expect(etcd.time.clock.nowMs()).toBeLessThan(log.failureTimeoutMs);
+});
