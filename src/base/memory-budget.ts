@@ -80,7 +80,8 @@ export const segmentBytesFor = (memoryBytes: number): number =>
   within(memoryBytes / 32, 16 * mebibyte, Number.MAX_SAFE_INTEGER);
 
 /** The changes that a node keeps in memory while it applies the entries of another node. */
-export const unflushedBytesFor = (memoryBytes: number): number => memoryBytes / 8;
+export const unflushedBytesFor = (memoryBytes: number): number =>
+  within((memoryBytes - spareBytes) / 8, 16 * mebibyte, Number.MAX_SAFE_INTEGER);
 
 /** The soft limit for the etcd member that `cluster init` runs beside a node. */
 export const etcdBytesFor = (memoryBytes: number): number => Math.floor(memoryBytes * etcdShare);

@@ -109,7 +109,7 @@ export function problemsOfGroup(
   return found;
 }
 
-const ifGroupIsLost = (group: number): string =>
+export const ifGroupIsLost = (group: number): string =>
   "If its data is permanently lost, restore its backup, or give up its keys with " +
   `\`strongroom cluster remove-group ${group} --force --give-slots-to GROUP\``;
 

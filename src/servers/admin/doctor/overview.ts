@@ -40,7 +40,7 @@ import {
   standbyAlarms,
 } from "./alarms.ts";
 import { distinctEtcds, etcdProblems, hasQuorum, repeatsOutage } from "./etcds.ts";
-import { problemsOfGroup } from "./members.ts";
+import { ifGroupIsLost, problemsOfGroup } from "./members.ts";
 import type { RiskSource } from "./risks.ts";
 
 /** Nodes and etcd members have 2 seconds to respond. */
@@ -297,7 +297,9 @@ export class Overview {
       const slots = known === undefined ? "none" : formatSlots(known.slots);
       return { nodeId, clientAddress, alive, group, slots, state: "unreachable" };
     });
-    const todo = "start its nodes and check the network; `strongroom cluster doctor` gives details";
+    const todo =
+      "start its nodes and check the network; `strongroom cluster doctor` gives details. " +
+      ifGroupIsLost(group);
     return {
       groups: [{ group, members }],
       etcds: [],
