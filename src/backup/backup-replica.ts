@@ -28,7 +28,7 @@ export interface BackupReplica
     | "contains"
     | "afterEntry"
   > {
-  /** A single node halts if its backup shows that its data is an old copy. */
+  /** A node halts if its backup shows that its data is an old copy. */
   readonly applier: Pick<Replica["applier"], "halt">;
   readonly engine: Pick<Replica["engine"], "read" | "slots">;
   /** A leader that stops refuses writes before its last upload. */

@@ -12,6 +12,7 @@ import type { BackupReplica } from "./backup-replica.ts";
 
 const name = "timeline";
 const originName = "origin";
+const writtenName = "written";
 const retiredName = (keyId: number): string => `retired:${keyId}`;
 
 /**
@@ -21,7 +22,19 @@ const retiredName = (keyId: number): string => `retired:${keyId}`;
  */
 type TimelineRow = "none" | "new" | { readonly timeline: string; readonly writerEpoch: number };
 
-type Group = Pick<BackupReplica, "databases" | "proposer">;
+type Group = Pick<BackupReplica, "databases" | "proposer" | "node">;
+
+/** A digest, because a data directory contains no addresses. */
+function addressOf({ node: { destination, options, primitives } }: Group): string {
+  const address = JSON.stringify([destination?.url, options.backupEndpoint]);
+  return primitives.sha256(Buffer.from(address)).toString("hex");
+}
+
+/** When and where a cluster began its newest writer epoch. The time is 0 if that is unknown. */
+export function readLastWrite(group: Group): { timeMs: number; isAtThisAddress: boolean } {
+  const [timeMs = 0, address] = group.databases.backup.all.get(writtenName)?.split(" ") ?? [];
+  return { timeMs: Number(timeMs), isAtThisAddress: address === addressOf(group) };
+}
 
 export function readTimelineRow({ databases }: Pick<Group, "databases">): TimelineRow {
   const text = databases.backup.all.get(name) ?? "none";
@@ -46,13 +59,14 @@ export function writerEpochAfterRetirement({ databases }: Pick<Group, "databases
 
 /**
  * Resolves when the row is durable in the log. A restore writes `new`.
+ * @param row - With the time at which its writer epoch began, if it has one.
  * @param retired - The ids of the keys that were retired before the row's writer epoch started.
  * @param origin - Unchanged by default.
  * @throws CommandError if the node does not accept writes; NODE_ENTRY_REFUSED.
  */
 export async function writeTimelineRow(
   group: Group,
-  row: Exclude<TimelineRow, "none">,
+  row: "new" | (Exclude<TimelineRow, string> & { readonly timeMs?: number }),
   retired: readonly number[] = [],
   origin?: Origin,
 ): Promise<void> {
@@ -66,8 +80,13 @@ export async function writeTimelineRow(
     const text = `${origin.kind} ${origin.timeline} ${origin.index} ${origin.timeMs}`;
     changes.push({ name: originName, from: rows.get(originName) ?? "", to: text });
   }
+  const timeMs = row === "new" || group.node.cluster === null ? undefined : row.timeMs;
+  if (timeMs !== undefined || rows.has(writtenName)) {
+    const text = timeMs === undefined ? "" : `${timeMs} ${addressOf(group)}`;
+    changes.push({ name: writtenName, from: rows.get(writtenName) ?? "", to: text });
+  }
   // The keyring forgets its oldest retired keys.
-  const known = new Set([name, originName, ...retired.map(retiredName)]);
+  const known = new Set([name, originName, writtenName, ...retired.map(retiredName)]);
   for (const [name, from] of rows) if (!known.has(name)) changes.push({ name, from, to: "" });
   if (!(await writeRows(group.proposer, backupRows, changes)))
     throw new StrongroomError("NODE_ENTRY_REFUSED", "the backup's row was changed concurrently");

@@ -99,7 +99,8 @@ function alarmOf(logger: Logger): AlarmListener {
       stop.request({ kind: "fatal", error });
     // The backup has shown that this data is outdated, so the next start is refused too.
     const ends = event === "halted" ? "BACKUP_AHEAD" : "MACHINE_SUPERSEDED";
-    if (isStrongroomError(error, ends)) stop.request({ kind: "fatal", error });
+    if (isStrongroomError(error, ends, "BACKUP_OF_RECOVERY"))
+      stop.request({ kind: "fatal", error });
   };
 }
 

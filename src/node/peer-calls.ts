@@ -4,6 +4,8 @@
  * @module
  */
 
+import { timelineViewCall } from "../backup/write/fence.ts";
+import { keepCall } from "../backup/write/group-retention.ts";
 import { probeKeyringCall } from "../cluster/doctor/examination.ts";
 import { setupCall } from "../cluster/group-setup.ts";
 import { groupUserCalls } from "../cluster/group-users.ts";
@@ -41,6 +43,8 @@ const replicaCalls = [
   rolloverCall,
   verifyStoreCall,
   setupCall,
+  timelineViewCall,
+  keepCall,
   ...memberFileCalls,
   ...groupUserCalls,
   ...gateCalls,

@@ -26,10 +26,16 @@ export function describeAuthor(author: Author | null): string {
   return printable(`node ${author.nodeId} on ${author.host} in ${author.dataDir}`);
 }
 
+/** True if the former timeline was not at the destination when this one began. */
+export const beganElsewhere = ({ kind, index }: Origin): boolean =>
+  kind === "branch" && index === 0;
+
 export function describeOrigin(origin: Origin | null): string {
   if (origin === null) return "the original database";
   const how = origin.kind === "restore" ? "restored" : "branched off";
   const time = new Date(origin.timeMs).toISOString();
+  if (beganElsewhere(origin))
+    return `began at ${time}, after timeline ${origin.timeline}, which was not at this destination`;
   return `${how} from timeline ${origin.timeline} at entry ${origin.index} of ${time}`;
 }
 

@@ -12,6 +12,7 @@ import { activityOf, describeTimeline, idleMsMax } from "../read/authorship.ts";
 import { readOrigin } from "../timeline-row.ts";
 import {
   isUnreadable,
+  orUnreadable,
   type Reader,
   type ReadRecord,
   readAuthor,
@@ -59,10 +60,7 @@ export async function otherWriter(
 ): Promise<OtherWriter | null> {
   if (activityOf(head.content, replica.node.clock.nowMs()) !== "live") return null;
   const own = authorOf(replica);
-  const author = await readAuthor(reader, head).catch((error) => {
-    if (!isUnreadable(error)) throw error;
-    return own;
-  });
+  const author = (await orUnreadable(readAuthor(reader, head))) ?? own;
   const isHere = author.host === own.host && author.dataDir === own.dataDir;
   if (isHere) return null;
   const about = `timeline ${head.header.timeline}: ${describeTimeline(head.content, author)}`;
@@ -84,10 +82,7 @@ export function outlastsRecovery(node: NodeSystem, { content }: ReadRecord): boo
 export async function originalOfClone(replica: BackupReplica, reader: Reader, head: ReadRecord) {
   const { generation } = replica.node.keeper.document;
   if (generation <= firstGeneration || !outlastsRecovery(replica.node, head)) return null;
-  const author = await readAuthor(reader, head).catch((error) => {
-    if (!isUnreadable(error)) throw error;
-    return null;
-  });
+  const author = await orUnreadable(readAuthor(reader, head));
   if (author === null || author.generation === 0 || author.generation >= generation) return null;
   return `timeline ${head.header.timeline}: ${describeTimeline(head.content, author)}`;
 }

@@ -27,7 +27,7 @@ const yieldMsMax = 1000;
 interface BasePlan {
   /** If false, the current writer epoch continues when no KEK responds. */
   readonly needsWriterEpoch: boolean;
-  readonly keepMs: number;
+  readonly keepMs: () => Promise<number>;
   /**
    * The time before which an operator wants everything pruned, or null if there is no such request.
    */
@@ -92,7 +92,8 @@ export class BaseAttempt {
     }
     // The writer epochs of these entries may hold keys that the store needs.
     if (chain.progress.lastIndex < state.index) await scope.abortable(this.shipper.drain());
-    return chain.turns.run(() => this.append(state, writerEpoch));
+    const keepMs = await scope.abortable(this.plan.keepMs());
+    return chain.turns.run(() => this.append(state, writerEpoch, keepMs));
   }
 
   private async beginWriterEpoch(): Promise<number> {
@@ -208,7 +209,11 @@ export class BaseAttempt {
     );
   }
 
-  private async append(state: LinkedState, writerEpoch: number): Promise<BasePlace> {
+  private async append(
+    state: LinkedState,
+    writerEpoch: number,
+    keepMs: number,
+  ): Promise<BasePlace> {
     const { chain, plan, scope } = this;
     const { timeline, progress } = chain;
     const { node } = scope.context.replica;
@@ -221,7 +226,7 @@ export class BaseAttempt {
     const place = { ...to, record: timeline.number + 1, writerEpoch };
     const gap = progress.gapFrom === null ? [] : [{ from: progress.gapFrom, to }];
     const all = { bases: [...timeline.bases, place], gaps: [...timeline.gaps, ...gap] };
-    const usual = keptFrom(all, state.timeMs - plan.keepMs, 2);
+    const usual = keptFrom(all, state.timeMs - keepMs, 2);
     const base: Base = {
       ...progress,
       ...(pruneBeforeMs === null ? usual : keptFrom(usual, isQuiet ? Infinity : pruneBeforeMs, 1)),

@@ -8,6 +8,7 @@ import type { GroupBackup } from "../../replica/api/backup-api.ts";
 import { BaseAttempt } from "./base.ts";
 import type { Chain } from "./chain.ts";
 import type { BackupContext, Scope } from "./context.ts";
+import { groupKeepMs } from "./group-retention.ts";
 import { holdsRetiredWrappedKeys } from "./links.ts";
 import type { LogRetention } from "./log-retention.ts";
 import { OtherGroups } from "./other-groups.ts";
@@ -170,7 +171,7 @@ export class Bases {
     };
     const attempt = new BaseAttempt(chain, shipper, {
       needsWriterEpoch: requests.length > 0,
-      keepMs: settings.keepMs,
+      keepMs: () => groupKeepMs(this.context.replica.node, settings.keepMs),
       pruneBeforeMs: beforeMs,
       lastWriteMs: () => this.lastWriteMs(),
       others: () => this.others.list(chain.timeline.base?.others ?? []),

@@ -43,7 +43,7 @@ type WriterEpochMode = "optional" | "needed" | "skip";
 /** Resolves when the group's row is durable. */
 export function noteInRow(
   scope: Scope,
-  row: { timeline: string; writerEpoch: number },
+  row: { timeline: string; writerEpoch: number; timeMs?: number },
   retired: readonly number[] = [],
   origin?: Origin,
 ): Promise<void> {
@@ -160,8 +160,14 @@ export class Chain {
         const retired = rows.filter(({ state }) => state === "retired").map(({ id }) => id);
         await Promise.all(this.dataKeys(keys, retired));
         const author = authorOf(replica);
+        // A recovery may take place while the upload is stalled, so the time is taken first.
+        const row = {
+          timeline: timeline.place.timeline,
+          writerEpoch: number,
+          timeMs: scope.timeMs,
+        };
         await this.put({ ...progress, kind: "writer-epoch", author, keys }, number, key);
-        await noteInRow(scope, { timeline: timeline.place.timeline, writerEpoch: number }, retired);
+        await noteInRow(scope, row, retired);
       };
       await this.orEnd(write());
       this.close();

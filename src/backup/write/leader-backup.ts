@@ -9,20 +9,22 @@ import type { Base, Origin } from "../../formats/backup/content.ts";
 import {
   parseObjectName,
   recordName,
+  type TimelineName,
   timelineBytes,
   timelinePrefix,
 } from "../../formats/backup/names.ts";
 import type { GroupBackup } from "../../replica/api/backup-api.ts";
-import { readTimelineRow } from "../timeline-row.ts";
+import { beganElsewhere } from "../read/authorship.ts";
+import { readOrigin, readTimelineRow } from "../timeline-row.ts";
 import { freshMsMax, hasShortWait } from "./author.ts";
 import { Bases } from "./bases.ts";
 import { Chain, noteInRow } from "./chain.ts";
 import { type BackupContext, firstError, Scope } from "./context.ts";
+import { giveWayTo } from "./fence.ts";
 import { LogRetention } from "./log-retention.ts";
 import { Maintenance } from "./maintenance.ts";
 import { Shipper } from "./shipper.ts";
 import { probe } from "./start.ts";
-import { giveWayTo } from "./successor.ts";
 import { Timeline } from "./timeline.ts";
 import { lost, matchTimeline, type TimelineMatch } from "./timeline-match.ts";
 import { isUnreadable, type ReadRecord, readRecord } from "./writer-epochs.ts";
@@ -180,12 +182,13 @@ export class LeaderBackup {
         match = lost(error.message);
       }
     const reason = match.kind === "diverged" ? match.reason : null;
-    if (reason !== null && scope.monotonicMs - destination.leftMs < newTimelineMsMin) throw reason;
+    const isEarly = reason !== null && scope.monotonicMs - destination.leftMs < newTimelineMsMin;
+    if (isEarly && !(await this.hasReturned(scope))) throw reason;
     const named = match.kind === "begin" ? match.timeline : null;
     const id = named ?? node.random.public(timelineBytes).toString("hex");
     // After a crash, the node must know that the timeline at the destination is its own.
     if (named === null)
-      await noteInRow(scope, { timeline: id, writerEpoch: 0 }, [], this.branching());
+      await noteInRow(scope, { timeline: id, writerEpoch: 0 }, [], await this.branching(scope));
     const timeline = this.use(new Timeline({ database: place.cluster, group, timeline: id }));
     this.note("timeline");
     if (reason === null) return timeline;
@@ -209,19 +212,35 @@ export class LeaderBackup {
     if (isFirst && node.options.backupNewTimeline === true) return;
     // This node was still writing while the recovery waited, so that was the recovery of a clone.
     const wasLive = monotonicMs - destination.appendedMs < freshMsMax && !hasShortWait(node);
-    if (successor !== undefined && !wasLive) throw (await giveWayTo(replica, successor)) ?? reason;
+    if (successor !== undefined && !wasLive) {
+      const refusal = (await giveWayTo(replica, successor, "serving")) ?? reason;
+      if (refusal.code !== "BACKUP_OF_RECOVERY") throw refusal;
+      node.alarm("superseded", refusal, refusal.explain());
+      throw replica.applier.halt(refusal);
+    }
     // A record from after the start may be a clone's, which must not stop its original.
     const startMs = node.clock.nowMs() - (monotonicMs - node.startedMs);
     if (node.cluster === null && isFirst && aheadAtMs < startMs) throw replica.applier.halt(reason);
   }
 
+  /** Looks for keys, because a few records may have followed the loss of the timeline. */
+  private async isPresent(scope: Scope, timeline: string): Promise<boolean> {
+    return (await this.firstWriterEpoch(scope, { group: this.context.group, timeline })) > 0;
+  }
+
+  /** True if the timeline that the group had missed is here, so this destination lost nothing. */
+  private async hasReturned(scope: Scope): Promise<boolean> {
+    const origin = readOrigin(this.context.replica);
+    return origin !== null && beganElsewhere(origin) && this.isPresent(scope, origin.timeline);
+  }
+
   /** The origin for a timeline that replaces the group's current one, if there is one. */
-  private branching(): Origin | undefined {
+  private async branching(scope: Scope): Promise<Origin | undefined> {
     const { replica } = this.context;
     const row = readTimelineRow(replica);
     if (typeof row === "string") return undefined;
-    const { timeMs } = this.scope;
-    return { kind: "branch", timeline: row.timeline, index: replica.machine.appliedIndex, timeMs };
+    const index = (await this.isPresent(scope, row.timeline)) ? replica.machine.appliedIndex : 0;
+    return { kind: "branch", timeline: row.timeline, index, timeMs: scope.timeMs };
   }
 
   private use(timeline: Timeline): Timeline {
@@ -266,7 +285,7 @@ export class LeaderBackup {
   }
 
   /** The oldest writer epoch that still has a key. */
-  private async firstWriterEpoch(scope: Scope, place: Timeline["place"]): Promise<number> {
+  private async firstWriterEpoch(scope: Scope, place: TimelineName): Promise<number> {
     const options = { signal: scope.signal, limit: 1 };
     const [first] = await this.context.objects.list(timelinePrefix(place, "keys"), options);
     const parsed = parseObjectName(first?.name ?? "");

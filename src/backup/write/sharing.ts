@@ -8,6 +8,7 @@
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Job, JobOptions } from "../../base/job.ts";
 import { recordName } from "../../formats/backup/names.ts";
+import { recordDigest } from "../../formats/backup/record.ts";
 import type { ObjectStore } from "../../platform/objects/objects.ts";
 import { statusCall } from "../../replica/status.ts";
 import type { BackupReplica } from "../backup-replica.ts";
@@ -44,7 +45,10 @@ async function check(replica: BackupReplica, objects: ObjectStore, signal: Abort
   const backup = status?.backup;
   if (backup === undefined || backup.head === "" || backup.problem !== "") return false;
   const name = recordName({ group, timeline: backup.timeline }, Number.parseInt(backup.head, 10));
-  if ((await objects.get(name, { signal })) !== null) return true;
+  const record = await objects.get(name, { signal });
+  // In a copy of the destination, a clone may have written a record with the same number.
+  const digest = record && recordDigest(replica.node.primitives, record).toString("hex");
+  if (backup.head.endsWith(`:${digest}`)) return true;
   const detail = `${objects.url} lacks what node ${status?.nodeId} has written`;
   throw new StrongroomError("BACKUP_NOT_SHARED", detail);
 }

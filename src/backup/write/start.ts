@@ -6,7 +6,6 @@
  */
 import { isAbsolute, relative } from "node:path";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
-import type { Author } from "../../formats/backup/content.ts";
 import { locateDirectory } from "../../platform/objects/directory.ts";
 import {
   appendOnly,
@@ -21,8 +20,9 @@ import type { BackupReplica } from "../backup-replica.ts";
 import { headNumberOf } from "../read/listing.ts";
 import { readTimelineRow } from "../timeline-row.ts";
 import { type OtherWriter, otherWriter } from "./author.ts";
+import { giveWayTo } from "./fence.ts";
 import { pollMs, watchMs } from "./old-timelines.ts";
-import { giveWayTo, successorIn } from "./successor.ts";
+import { type Successor, successorIn } from "./successor.ts";
 import { matchTimeline, otherTimelines } from "./timeline-match.ts";
 import { isUnreadable, readHead } from "./writer-epochs.ts";
 
@@ -157,7 +157,8 @@ export async function requireCurrentSoleVoter(replica: BackupReplica): Promise<v
 
 /**
  * For a member that has caught up with its group, and has not admitted clients yet.
- * @throws MACHINE_SUPERSEDED; LOG_LOST, after which the node waits; DESTINATION_*.
+ * @throws MACHINE_SUPERSEDED, BACKUP_OF_RECOVERY; LOG_LOST, after which the node waits;
+ *   DESTINATION_*.
  */
 export async function requireNoSuccessor(replica: BackupReplica): Promise<void> {
   const { node } = replica;
@@ -170,7 +171,7 @@ export async function requireNoSuccessor(replica: BackupReplica): Promise<void> 
   // A halted node serves nothing.
   const row = state.fault === null ? readTimelineRow(replica) : "none";
   if (typeof row === "string") return;
-  let successor: Author | null = null;
+  let successor: Successor | null = null;
   await check(node, async (objects, signal) => {
     const reader = { objects, signal, primitives: node.primitives, keks: node.kekSet.keks };
     const name = { group: groupOf(node), timeline: row.timeline };
@@ -180,9 +181,9 @@ export async function requireNoSuccessor(replica: BackupReplica): Promise<void> 
     });
     successor = await successorIn(replica, reader, head);
   });
-  const reason = successor === null ? null : await giveWayTo(replica, successor);
+  const reason = successor === null ? null : await giveWayTo(replica, successor, "starting");
   if (reason === null) return;
-  throw reason.code === "MACHINE_SUPERSEDED" ? reason : new StrongroomError("LOG_LOST");
+  throw reason.code === "BACKUP_SUPERSEDED" ? new StrongroomError("LOG_LOST") : reason;
 }
 
 /** For a cluster member, which may become the writer at any time. @throws DESTINATION_*. */

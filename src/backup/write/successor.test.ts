@@ -3,7 +3,13 @@
 // Method: whole nodes in two shared logs, each with its own connection to one object store.
 // @module-tag virtual-time
 import { expect, onTestFinished, test } from "vitest";
-import { closeAll, recover, TestCluster, untilWaiting } from "../../cluster/testing/nodes.ts";
+import {
+  closeAll,
+  leaderOf,
+  recover,
+  TestCluster,
+  untilWaiting,
+} from "../../cluster/testing/nodes.ts";
 import type { TestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
@@ -12,6 +18,7 @@ import type { NodeOptions } from "../../replica/api/api.ts";
 import { timelinesIn } from "./testing/examine.ts";
 import {
   backupDeps,
+  backupOf,
   backupOptions,
   caughtUp,
   eventsOf,
@@ -36,10 +43,14 @@ async function group(options: Partial<NodeOptions> = {}) {
   await caughtUp(a);
   await until(() => c.node.status().appliedIndex === a.node.status().appliedIndex);
   await c.node.close();
-  const recoverElsewhere = async (ignoresBackup = false, more = {}): Promise<TestNode> => {
+  const recoverElsewhere = async (
+    ignoresBackup = false,
+    more = {},
+    objects = destination.objects,
+  ): Promise<TestNode> => {
     const elsewhere = new TestCluster();
     elsewhere.disks.set("c", (cluster.disks.get("c") as MemoryDisk).fork({ kind: "kept" }));
-    const survivor = await start("c", elsewhere, new MemoryObjects(destination.objects), more);
+    const survivor = await start("c", elsewhere, new MemoryObjects(objects), more);
     await recover(survivor, { ignoresBackup });
     await survivor.node.joined;
     await survivor.run("set", "k", "recovered");
@@ -185,6 +196,139 @@ test("successor: a node that has missed a recovery in its own etcd follows it", 
     "serving",
     false,
   ]);
+});
+
+/** The same objects under another address. */
+const at = (url: string, objects: Map<string, Buffer>) =>
+  Object.assign(new MemoryObjects(objects), { url });
+
+const drills = ["empty", "copied", "copied and ahead"].flatMap((kind) =>
+  ["memory", "another address"].map((url) => [kind, url]),
+);
+
+/** Recovers a copy with a destination of its own. */
+async function drilled(kind: string, url: string, original: "running" | "stopped") {
+  const rig = await group({ recoveryWaitMs: 33_000 });
+  if (kind === "copied and ahead") await rig.a.run("set", "k", "2");
+  await caughtUp(rig.a);
+  const objects = new Map(kind === "empty" ? [] : rig.destination.objects);
+  if (original === "stopped") for (const one of [rig.b, rig.a]) await rig.cluster.kill(one);
+  await pause(45_000);
+  const copy = await rig.recoverElsewhere(true, {}, objects);
+  for (let bases = 0; bases < 15; bases++) await backupOf(copy).takeBase();
+  if (original === "running") await backupOf(copy).prune(Date.now());
+  await copy.node.close();
+  await pause(20_000);
+  return { ...rig, ofDrill: at(url, objects) };
+}
+
+test.each(drills)("drill: a running group can move to its %s destination at %s", async (...how) => {
+  const { cluster, a, b, start, ofDrill } = await drilled(how[0], how[1], "running");
+  const moved = await start("c", cluster, ofDrill);
+  await until(() => eventsOf(moved).includes("backup-not-shared"));
+  await closeAll([b, a]);
+  await caughtUp(await leaderOf([moved]));
+  expect(await moved.run("set", "k", "3")).toBe("+OK\r\n");
+});
+
+test.each(drills)("drill: a restart disproves its %s destination at %s", async (...how) => {
+  const { cluster, start, ofDrill } = await drilled(how[0], how[1], "stopped");
+  const restarted = await start("a");
+  await caughtUp(restarted);
+  await restarted.node.close();
+  const moved = await start("a", cluster, ofDrill);
+  await caughtUp(moved);
+  expect(await moved.run("set", "k", "3")).toBe("+OK\r\n");
+});
+
+test.each([
+  ["empty", "memory"],
+  ["copied", "another address"],
+  ["copied and ahead", "another address"],
+])("drill: its %s destination at %s stops one node, until corrected", async (kind, url) => {
+  const { cluster, start, ofDrill } = await drilled(kind, url, "stopped");
+  await expect(start("a", cluster, ofDrill)).rejects.toThrow("BACKUP_OF_RECOVERY");
+  expect(await (await start("a")).run("set", "k", "3")).toBe("+OK\r\n");
+});
+
+test("drill: a destination that never had the group's timeline stops nobody", async () => {
+  const { cluster, start, ofDrill } = await drilled("empty", "another address", "stopped");
+  const moved = await start("a", cluster, ofDrill);
+  await caughtUp(moved);
+  expect(await moved.run("set", "k", "3")).toBe("+OK\r\n");
+});
+
+test("drill: another node overrules a first leader that has the wrong volume", async () => {
+  const { cluster, start, ofDrill } = await drilled("copied", "memory", "stopped");
+  const refusal = expect(start("a", cluster, ofDrill)).rejects.toThrow("BACKUP_OF_RECOVERY");
+  await pause(2000);
+  const other = await start("b");
+  await refusal;
+  expect(await (await leaderOf([other])).run("set", "k", "3")).toBe("+OK\r\n");
+});
+
+test("drill: a node whose volume is swapped before it leads stops alone", async () => {
+  const { cluster, destination, a, b, start, ofDrill } = await drilled(
+    "copied",
+    "memory",
+    "running",
+  );
+  const volume = new MemoryObjects(destination.objects);
+  const swapped = await start("c", cluster, volume);
+  Object.assign(volume, { objects: ofDrill.objects });
+  cluster.group.mayLead = (id) => id === "c";
+  cluster.depose();
+  await until(() => swapped.alarms.join().includes("BACKUP_OF_RECOVERY"));
+  cluster.group.mayLead = () => true;
+  expect(await (await leaderOf([a, b])).run("set", "k", "3")).toBe("+OK\r\n");
+});
+
+test.each(["pruned", "deleted"])(
+  "successor: nodes with another spelling refuse to serve after their records are %s",
+  async (how) => {
+    const { destination, cluster, a, b, start, recoverElsewhere } = await group();
+    const { objects } = destination;
+    if (how === "deleted") await a.run("set", "k", "only in the backup");
+    await caughtUp(a);
+    const { timeline } = statusOf(a);
+    for (const one of [b, a]) await cluster.kill(one);
+    await pause(45_000);
+    await backupOf(await recoverElsewhere(true)).prune(Date.now());
+    if (how === "deleted")
+      for (const name of objects.keys()) if (name.includes(timeline)) objects.delete(name);
+    const refused = (name: string) =>
+      expect(start(name, cluster, at("a link", objects))).rejects.toThrow("BACKUP_OF_RECOVERY");
+    await Promise.all(["a", "b"].map(refused));
+    await untilWaiting([await start("a")], "LOG_LOST");
+  },
+);
+
+test("destination: the backup resumes as soon as its volume is mounted again", async () => {
+  const { destination, a } = await group();
+  const { objects } = destination;
+  const mount = async (volume: Map<string, Buffer>): Promise<void> => {
+    const { timeline } = statusOf(a);
+    Object.assign(destination, { objects: volume });
+    await pause(25_000);
+    expect(statusOf(a)).toMatchObject({ state: "current", problem: "" });
+    expect(statusOf(a).timeline).not.toBe(timeline);
+  };
+  await mount(new Map());
+  await mount(objects);
+  objects.clear();
+  await until(() => statusOf(a).problem.includes("BACKUP_TIMELINE_LOST"));
+});
+
+test("retention: a short period applies only once all running nodes have it", async () => {
+  const { cluster, destination, a, b, start } = await group();
+  const { oldestMs } = statusOf(a);
+  const mistyped = await start("c", cluster, destination, { backupKeepMs: 4000 });
+  cluster.group.mayLead = (id) => id === "c";
+  cluster.depose();
+  await pause(20_000);
+  expect(statusOf(mistyped).oldestMs).toBe(oldestMs);
+  await closeAll([a, b]);
+  await until(() => statusOf(mistyped).oldestMs > oldestMs);
 });
 
 test("old copy: a single node that started without its backup halts once it sees it", async () => {

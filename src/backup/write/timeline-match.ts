@@ -6,13 +6,12 @@
 import type { LogIndex } from "../../base/brand.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
-import type { Author } from "../../formats/backup/content.ts";
 import { entryHeaderIn } from "../../formats/codec/log-entry.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 import { timelinesOf } from "../read/listing.ts";
 import { readTimelineRow } from "../timeline-row.ts";
 import { originalOfClone, otherWriter } from "./author.ts";
-import { successorIn } from "./successor.ts";
+import { type Successor, successorIn } from "./successor.ts";
 import { isUnreadable, type Reader, type ReadRecord, readHead } from "./writer-epochs.ts";
 
 export type TimelineMatch =
@@ -26,17 +25,17 @@ export type TimelineMatch =
       /** The time of the head, if that record is authentic and this data lacks its history. */
       readonly aheadAtMs?: number;
       /** See `successorIn`. */
-      readonly successor?: Author;
+      readonly successor?: Successor;
     };
 
 const ahead = (
   detail: string,
-  proof?: { aheadAtMs: number } | { successor: Author },
+  proof?: { aheadAtMs: number } | { successor: Successor },
 ): TimelineMatch => {
   return { kind: "diverged", reason: new StrongroomError("BACKUP_AHEAD", detail), ...proof };
 };
 
-const superseded = (successor: Author | null): TimelineMatch | null =>
+const superseded = (successor: Successor | null): TimelineMatch | null =>
   successor === null ? null : ahead("a recovery has continued the backup", { successor });
 
 export const lost = (detail: string): TimelineMatch => {

@@ -134,6 +134,14 @@ async function withKey<T>(
 export const isUnreadable = (error: unknown): error is StrongroomError =>
   isStrongroomError(error, "BACKUP_OBJECT_MISSING", "BACKUP_OBJECT_DAMAGED", "KEK_WRONG");
 
+/** The result of `reading`, or null if it fails with an error of `isUnreadable`. */
+export function orUnreadable<T>(reading: Promise<T>): Promise<T | null> {
+  return reading.catch((error) => {
+    if (!isUnreadable(error)) throw error;
+    return null;
+  });
+}
+
 /** @throws the errors of `isUnreadable`; DESTINATION_*, KEK_*. */
 export async function readRecord(
   reader: Reader,

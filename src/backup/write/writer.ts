@@ -439,13 +439,18 @@ export class BackupWriter implements GroupBackup {
     await (await this.started(this.requireLeaderBackup())).maintenance.prepareRemoval(kekId, keks);
   }
 
-  async followKeyring(renewed?: string): Promise<void> {
+  async beginWriterEpoch(): Promise<void> {
     const leaderBackup = this.requireLeaderBackup();
-    const { chain, maintenance } = await this.started(leaderBackup);
-    maintenance.checkWrappedKeys();
-    // A removed KEK may have leaked, and it has wrapped the current backup key.
+    const { chain } = await this.started(leaderBackup);
     const writerEpoch = () => chain.turns.run(() => chain.newWriterEpoch("needed"));
     if (!(await this.waitFor(leaderBackup, waitsMs.keys, writerEpoch))) throw this.failure();
+  }
+
+  async followKeyring(renewed?: string): Promise<void> {
+    const { maintenance } = await this.started(this.requireLeaderBackup());
+    maintenance.checkWrappedKeys();
+    // A removed KEK may have leaked, and it has wrapped the current backup key.
+    await this.beginWriterEpoch();
     await maintenance.followKeyring(renewed);
   }
 }

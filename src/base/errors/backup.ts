@@ -39,6 +39,15 @@ export const backupErrors = {
     kept: "the original and its timeline were not changed",
     todo: "start the copy without --backup, or once with --backup-new-timeline",
   },
+  BACKUP_OF_RECOVERY: {
+    retryable: false,
+    what: "this node's backup destination shows a recovery of its group, which may have been a drill",
+    kept: "only this node refuses to serve; its data, the log and the backup were not changed",
+    todo:
+      "if it was a drill, correct --backup or the mount and start again, or start once with " +
+      "--backup-new-timeline to use this destination; if it was real, stop all of the old " +
+      "machines, and let them join the recovered cluster",
+  },
   BACKUP_INCOMPLETE: {
     retryable: false,
     what: "the node is stopping before its last writes have reached the backup",

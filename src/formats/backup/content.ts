@@ -74,7 +74,10 @@ export interface DataKey {
 
 /** The state of another timeline from which a timeline started. */
 export interface Origin extends Point {
-  /** `restore`: the data was restored from it. `branch`: the data could not continue it. */
+  /**
+   * `restore`: the data was restored from it. `branch`: the data could not continue it; the index
+   * is 0 if the destination did not have it.
+   */
   readonly kind: "restore" | "branch";
   readonly timeline: string;
 }

@@ -137,4 +137,6 @@ export interface GroupBackup {
    * @throws DESTINATION_*, KEK_*.
    */
   followKeyring(renewed?: string): Promise<void>;
+  /** Resolves once a new writer epoch is in the group's row. @throws the reason why it is not. */
+  beginWriterEpoch(): Promise<void>;
 }
