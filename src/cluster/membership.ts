@@ -279,7 +279,11 @@ export class Membership implements ClusterRole {
   /** Passes the replicated list of groups to `trust`. */
   private shareList(): void {
     if (!this.isListCurrent) return;
-    this.trust.useList(readGroupList(this.replica.engine.slots.rows));
+    const { engine, node } = this.replica;
+    const list = readGroupList(engine.slots.rows);
+    // Such a list is from a former cluster, and the leader is about to replace it.
+    const isStale = node.cluster?.groups?.own === 0 && list.has(0);
+    this.trust.useList(isStale && !engine.slots.table?.includes(0) ? new Map() : list);
     if (!this.leadership.serves) return;
     for (const group of this.trust.accepted.keys()) this.introductions.add(group);
   }

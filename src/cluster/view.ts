@@ -28,6 +28,7 @@ import { whileLogResponds } from "../replica/propose/while-log-responds.ts";
 import type { Replica } from "../replica/replica.ts";
 import { changeUsersCall } from "../replica/shared/replicated-users.ts";
 import { statusCall } from "../replica/status.ts";
+import { hasInheritedNumber } from "../state/keyspace/slots/shrinking.ts";
 import type { RowChange } from "../state/keyspace/stored-rows.ts";
 import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
 import type { ClusterLog, KnownNode, Member } from "../storage/log/cluster-log.ts";
@@ -83,6 +84,8 @@ export class MemberView implements ClusterMembership {
       directory: parts.groups?.directory ?? null,
       guard: trust.directory,
       present: () => ({ node: this.own.replica.node, log: this.log }),
+      hasInheritedNumber: () =>
+        hasInheritedNumber(this.own.replica.engine.slots.rows, parts.root.place.group),
       peers: parts.peers,
     });
     this.peers.serve(this.groups?.directory ?? null, [directoryViewCall]);

@@ -7,6 +7,7 @@ import { describeAuthor } from "../backup/read/authorship.ts";
 import type { Deviation } from "../backup/read/deviations.ts";
 import { parseExpectedHead, requireHead } from "../backup/read/expected-head.ts";
 import { planRestore } from "../backup/read/plan.ts";
+import { problemsOf } from "../backup/read/restorable.ts";
 import { timelineNamed, timelinesAt } from "../backup/read/source.ts";
 import { listTimelines } from "../backup/read/summary.ts";
 import { Timelines } from "../backup/read/timeline.ts";
@@ -176,7 +177,7 @@ export function verify(options: VerifyOptions): Promise<Verification> {
     const results: Verified[] = [];
     for (const name of timeline === undefined ? all : [timelineNamed(all, timeline)])
       results.push(await verifyTimeline(timelines.of(name), full));
-    const problems = results.flatMap((one) => one.problems);
+    const problems = await problemsOf(timelines.source, results, timeline !== undefined);
     const overviews = results.flatMap(({ overview }) => overview ?? []);
     const ok = problems.length === 0;
     if (ok && !overviews.some(({ base }) => base !== null))

@@ -56,6 +56,7 @@ import { claimKnown, type KnownData } from "./known-database.ts";
 import { type OpenedGroup, openGroup } from "./open-group.ts";
 import { type Joined, MemberOpening, removeLeftovers } from "./open-member.ts";
 import { ServingNode, type StrongroomNode } from "./serving-node.ts";
+import { settleSoleGroup } from "./sole-group.ts";
 import { type NodeDeps, systemOf } from "./system.ts";
 
 export type { StrongroomNode } from "./serving-node.ts";
@@ -170,7 +171,7 @@ class Opening {
     for (const { error } of broken) alarm("kek-broken", error);
     const own = { disk, random, primitives, keks, broken: broken[0]?.error ?? null, waiting };
     const mayCreate = async (): Promise<void> => {
-      this.backupAnswers = await requireNoTimeline(system);
+      this.backupAnswers = await requireNoTimeline(system, keks);
     };
     return { deps: { ...own, known, mayCreate, build: system.build }, kekSet };
   }
@@ -407,6 +408,7 @@ class Opening {
     await log.start();
     await keeper.follow(control, document.nodeId);
     await register(group.replica, this.system.options.encryption);
+    await settleSoleGroup(group.replica);
     if (log.isDurable !== false) await group.replica.noteDurable(log.last);
   }
 

@@ -14,6 +14,7 @@ import { RedisReplicaService } from "../redis-replicas/service.ts";
 import type { Replica } from "../replica/replica.ts";
 import { prepareScripts } from "../replica/scripts.ts";
 import type { Close } from "./checks.ts";
+import { addSoleGroupJob } from "./sole-group.ts";
 import { watchWork } from "./watched-work.ts";
 
 const pauseMs = 200;
@@ -35,6 +36,7 @@ export function beginServing(replica: Replica, membership: Membership | null): C
   replica.attachRedisReplicas(redisReplicas);
   void prepareScripts(replica);
   startKeyMaintenance(replica);
+  addSoleGroupJob(replica);
   const timer = setInterval(() => {
     membership?.tick();
     replica.maintenance.tick();

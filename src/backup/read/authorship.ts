@@ -35,7 +35,7 @@ export function describeOrigin(origin: Origin | null): string {
   const how = origin.kind === "restore" ? "restored" : "branched off";
   const time = new Date(origin.timeMs).toISOString();
   if (beganElsewhere(origin))
-    return `began at ${time}, after timeline ${origin.timeline}, which was not at this destination`;
+    return `began at ${time}, after timeline ${origin.timeline}, of another destination or group`;
   return `${how} from timeline ${origin.timeline} at entry ${origin.index} of ${time}`;
 }
 

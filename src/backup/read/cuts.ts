@@ -69,7 +69,7 @@ export interface Ownership {
 export function ownershipOf(all: StepsByGroup, group: number): Ownership {
   const own = stateAt(all, group) as SlotState;
   // Only the first group can lack the row, because it started alone.
-  let slots = own.rows.has("owned") || group === 0 ? own.owned : new Uint8Array(slotCount);
+  let slots = own.isClaimed || group === 0 ? own.owned : new Uint8Array(slotCount);
   const undone: number[] = [];
   for (const source of own.sources) {
     const move = own.incoming(source);

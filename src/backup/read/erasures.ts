@@ -112,9 +112,12 @@ export async function erasuresFor(
   const erasures = [...(own.base?.erasures ?? [])];
   const known = new Set([...erasures, ...(await inheritedBy(timelines, own))].map(idOf));
   for (const name of all) {
-    if (name.group !== group || name.timeline === timeline || ignored.has(name.timeline)) continue;
+    // Data that has left its cluster continues as group 0.
+    if (name.group !== group && name.group !== 0) continue;
+    if (name.timeline === timeline || ignored.has(name.timeline)) continue;
     const other = await readOther(timelines, name);
     if (other instanceof StrongroomError) {
+      if (name.group !== group) continue;
       const detail = `timeline ${name.timeline} cannot be checked: ${other.message}`;
       throw new StrongroomError("RESTORE_FOREIGN_ERASURE", detail, { cause: other });
     }

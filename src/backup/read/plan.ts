@@ -6,7 +6,7 @@
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { formatSlots } from "../../base/slots.ts";
 import type { TimelineName } from "../../formats/backup/names.ts";
-import { readGroupList } from "../../state/keyspace/slots/group-list.ts";
+import { SlotState } from "../../state/keyspace/slots/state.ts";
 import {
   firstPrematureStep,
   type Ownership,
@@ -17,8 +17,16 @@ import {
 import { deviate } from "./deviations.ts";
 import { type ErasureChoices, erasuresFor, erasuresMissed, noChoices } from "./erasures.ts";
 import { type ExpectedHead, requireHead } from "./expected-head.ts";
+import {
+  type Candidate,
+  candidateOf,
+  incomplete,
+  isGone,
+  isLeftAlone,
+  membersAmong,
+} from "./members.ts";
 import { type Overview, overviewOf, renderMs, type Target } from "./overview.ts";
-import { timelineNamed, timelinesAt } from "./source.ts";
+import { isCorruption, timelineNamed, timelinesAt } from "./source.ts";
 import { type Survey, survey } from "./survey.ts";
 import type { Timelines } from "./timeline.ts";
 
@@ -29,6 +37,8 @@ export interface PlanRequest {
   readonly target: Target | ReadonlyMap<string, Target>;
   /** Timeline ids, at most one per group. */
   readonly timelines: readonly string[];
+  /** The ids only identify the cluster, whose groups at the target may all be other ones. */
+  readonly namesCluster?: boolean;
   readonly expected: readonly ExpectedHead[];
   /** Allows slots without an owner. If `timelines` is not empty, only those timelines are used. */
   readonly partial: boolean;
@@ -41,8 +51,6 @@ export interface Cut extends Survey, Ownership, TimelineName {
   /** All erasures that the backup lists. Some may already have been applied to the state. */
   readonly erasures: readonly Uint8Array[];
 }
-
-const incomplete = (why: string) => new StrongroomError("BACKUP_GROUPS_INCOMPLETE", why);
 
 /** @throws BACKUP_TIMELINE_NEEDED. */
 function onlyOne<T>(candidates: readonly T[], nameOf: (one: T) => TimelineName): T | undefined {
@@ -63,47 +71,101 @@ async function restorable(timelines: Timelines, names: readonly TimelineName[]) 
   return (await onlyOne(found, ({ name }) => name)?.reading) ?? null;
 }
 
-/**
- * Selects one timeline per group. A specified timeline implies those that the other groups were
- * writing at the time.
- * @param isClosed - Use only the specified timelines, if there are any.
- * @returns also the refusals for groups with several candidates, which may have been removed.
- * @throws BACKUP_NOT_FOUND, BACKUP_TIMELINE_*, and the errors of `overviewOf`.
- */
-async function chooseTimelines(
-  timelines: Timelines,
-  ids: readonly string[],
-  isClosed: boolean,
-): Promise<{ overviews: Overview[]; undecided: Map<number, Error> }> {
-  const { source } = timelines;
-  const all = await timelinesAt(source);
-  const named = [...new Set(ids.map((id) => timelineNamed(all, id)))];
-  const groupsOf = (names: readonly TimelineName[]) =>
-    Map.groupBy(names, ({ group }) => group).values();
-  const chosen: Overview[] = [];
-  for (const names of groupsOf(named)) {
+const groupsOf = (names: readonly TimelineName[]) =>
+  Map.groupBy(names, ({ group }) => group).values();
+const groupOf = ({ reader }: Overview): number => reader.name.group;
+
+/** @throws BACKUP_NOT_FOUND, BACKUP_TIMELINE_*, and the errors of `overviewOf`. */
+async function readNamed(timelines: Timelines, all: TimelineName[], ids: readonly string[]) {
+  const named: Overview[] = [];
+  for (const names of groupsOf([...new Set(ids.map((id) => timelineNamed(all, id)))])) {
     const name = onlyOne(names, (one) => one) as TimelineName;
     const overview = await overviewOf(timelines.of(name));
     if (overview === null) throw new StrongroomError("BACKUP_NOT_FOUND", name.timeline);
-    chosen.push(overview);
+    named.push(overview);
   }
-  const isAlone = chosen.some(({ base }) => isClosed || base?.generation === 0);
-  const partners = chosen.flatMap(({ base }) => base?.others ?? []).map((one) => one.timeline);
-  const rest = all.filter(({ group }) => !isAlone && !named.some((one) => one.group === group));
+  return named;
+}
+
+/**
+ * Selects one timeline per group. A named timeline implies those that the other groups were writing
+ * at the time.
+ * @returns also the refusals for groups without one readable timeline, which may have been removed.
+ * @throws BACKUP_NOT_FOUND, BACKUP_TIMELINE_NEEDED, and the errors of `overviewOf`.
+ */
+async function addPartners(timelines: Timelines, all: TimelineName[], named: readonly Overview[]) {
+  const overviews = [...named];
+  const partners = named.flatMap(({ base }) => base?.others ?? []).map((one) => one.timeline);
+  const rest = all.filter(({ group }) => !named.some((one) => groupOf(one) === group));
   const undecided = new Map<number, Error>();
   for (const names of groupsOf(rest)) {
     const known = names.filter(({ timeline }) => partners.includes(timeline));
     try {
       const overview = await restorable(timelines, known.length > 0 ? known : names);
-      if (overview !== null) chosen.push(overview);
+      if (overview !== null) overviews.push(overview);
     } catch (error) {
-      if (named.length === 0 || !isStrongroomError(error, "BACKUP_TIMELINE_NEEDED")) throw error;
-      undecided.set(names[0].group, error);
+      const isOfGroup =
+        isStrongroomError(error, "BACKUP_TIMELINE_NEEDED", "KEK_WRONG") || isCorruption(error);
+      if (named.length === 0 || !isOfGroup) throw error;
+      undecided.set(names[0].group, error as Error);
     }
   }
-  if (chosen.length === 0) throw new StrongroomError("BACKUP_NOT_FOUND", source.objects.url);
-  chosen.sort((one, other) => one.reader.name.group - other.reader.name.group);
-  return { overviews: chosen, undecided };
+  if (overviews.length === 0)
+    throw new StrongroomError("BACKUP_NOT_FOUND", timelines.source.objects.url);
+  return { overviews: overviews.sort((one, other) => groupOf(one) - groupOf(other)), undecided };
+}
+
+const atEnd = ({ overview, steps, wasCluster }: Survey): Candidate =>
+  candidateOf(overview, steps[steps.length - 1].state, wasCluster);
+
+const atBase = (overview: Overview, rows = new Map(overview.base?.slotRows)): Candidate =>
+  candidateOf(overview, new SlotState(rows), overview.base?.generation !== 0);
+
+/**
+ * The state of a named group that needs no other, whatever its former cluster has left behind.
+ * @returns null if other groups may have existed at the target.
+ */
+async function surveyIfAlone(named: readonly Overview[], { target }: PlanRequest) {
+  const [overview] = named;
+  if (named.length !== 1 || !("by" in target) || !isLeftAlone(atBase(overview))) return null;
+  const found = await survey(overview, target).catch((error: unknown) => {
+    if (!isStrongroomError(error, "BACKUP_TIME_UNAVAILABLE")) throw error;
+    return null;
+  });
+  return found !== null && isLeftAlone(atEnd(found)) ? found : null;
+}
+
+/** @throws the error of an undecided group that is still a member, and those of `membersAmong`. */
+function requireMembers(
+  candidates: readonly Candidate[],
+  named: readonly Overview[],
+  undecided: ReadonlyMap<number, Error>,
+): Candidate[] {
+  const members = membersAmong(candidates, named.map(groupOf));
+  for (const [group, refusal] of undecided) if (!isGone(members, group)) throw refusal;
+  return members;
+}
+
+/**
+ * The part of a plan that needs no log entries, for the leader that is writing a timeline.
+ * @param rows - Its current slot rows.
+ * @throws BACKUP_* if a restore would lack a group; KEK_*, DESTINATION_*.
+ */
+export async function requireAllGroups(
+  timelines: Timelines,
+  id: string,
+  rows: Map<string, string>,
+) {
+  const all = await timelinesAt(timelines.source);
+  const named = await readNamed(timelines, all, [id]);
+  const own = atBase(named[0], rows);
+  const { overviews, undecided } = await addPartners(timelines, isLeftAlone(own) ? [] : all, named);
+  const candidates = overviews.map((one) => (one === named[0] ? own : atBase(one)));
+  const members = requireMembers(candidates, named, undecided);
+  if (!own.state.owned.includes(0)) return;
+  for (const group of own.list.keys())
+    if (!isGone(members, group) && !members.some((one) => one.group === group))
+      throw incomplete(`group ${group} has no base backup at ${timelines.source.objects.url}`);
 }
 
 type Surveys = Map<number, Survey>;
@@ -112,24 +174,17 @@ const stepsOf = (surveys: Surveys): StepsByGroup =>
   new Map([...surveys].map(([group, { steps }]) => [group, steps]));
 
 /**
- * Drops the groups that were removed from the cluster. @throws if a group is from another cluster.
+ * A named timeline may be omitted only in favor of another named one.
+ * @throws BACKUP_TIME_UNAVAILABLE, BACKUP_TIMELINE_UNUSED.
  */
-function keepMembers(surveys: Surveys): void {
-  for (const [group, { steps }] of [...surveys])
-    for (const [other, listed] of readGroupList(steps[steps.length - 1].state.rows)) {
-      const database = surveys.get(other)?.overview.head.header.database;
-      if (listed.removed) surveys.delete(other);
-      else if (database !== undefined && Buffer.from(database).toString("hex") !== listed.cluster)
-        throw incomplete(
-          `the backups of groups ${group} and ${other} belong to different clusters`,
-        );
-    }
-}
-
-function isRemoved(surveys: Surveys, group: number): boolean {
-  return [...surveys.values()].some(
-    ({ steps }) => readGroupList(steps[steps.length - 1].state.rows).get(group)?.removed,
-  );
+function requireNamed(named: readonly Overview[], surveys: Surveys, missed: Map<number, Error>) {
+  const omitted = named.filter((one) => !surveys.has(groupOf(one)));
+  for (const { name, source } of omitted.map(({ reader }) => reader)) {
+    const about = `timeline ${name.timeline} of group ${name.group}`;
+    if (omitted.length === named.length)
+      throw missed.get(name.group) ?? new StrongroomError("BACKUP_TIMELINE_UNUSED", about);
+    if (!missed.has(name.group)) source.warn(`${about} is left out: it had left the cluster`);
+  }
 }
 
 /** Surveys a group again, starting from the previous base backup. */
@@ -159,9 +214,7 @@ function ownerProblem(surveys: Surveys, partial: boolean): string | null {
 
 /** Group 0 has the queues even if it has no slots. @returns null unless a restore would lack it. */
 function queuesProblem(surveys: Surveys, partial: boolean): string | null {
-  const listed = [...surveys.values()].flatMap(
-    ({ steps }) => readGroupList(steps[steps.length - 1].state.rows).get(0) ?? [],
-  );
+  const listed = [...surveys.values()].flatMap((one) => atEnd(one).list.get(0) ?? []);
   const isMember = listed.length > 0 && !listed.some(({ removed }) => removed);
   return isMember && !partial && !surveys.has(0)
     ? "group 0, which holds the queues, is not in any backup"
@@ -201,22 +254,26 @@ function checkNewest({ head, base, reader }: Overview): void {
 }
 
 /** A group may have been added after the target time, or removed before it. */
-async function surveyAll(overviews: readonly Overview[], { target }: PlanRequest) {
+async function surveyAll(
+  overviews: readonly Overview[],
+  { target }: PlanRequest,
+  known: Survey | null,
+) {
   const surveys: Surveys = new Map();
-  const missed: StrongroomError[] = [];
+  const missed = new Map<number, StrongroomError>();
   for (const overview of overviews) {
     const { name } = overview.reader;
     const own = "by" in target ? target : (target.get(name.timeline) as Target);
     try {
-      surveys.set(name.group, await survey(overview, own));
+      surveys.set(name.group, known ?? (await survey(overview, own)));
     } catch (error) {
       if (!isStrongroomError(error, "BACKUP_TIME_UNAVAILABLE") || !("by" in target)) throw error;
-      missed.push(error);
+      missed.set(name.group, error);
     }
     checkErasuresKnown(overview);
     if (own.by === "newest") checkNewest(overview);
   }
-  if (surveys.size === 0) throw missed[0];
+  if (surveys.size === 0) throw [...missed.values()][0];
   return { surveys, missed };
 }
 
@@ -228,22 +285,37 @@ export async function planRestore(timelines: Timelines, request: PlanRequest): P
   const { source } = timelines;
   const { target, expected, partial, foreignErasures = noChoices } = request;
   const ids = "by" in target ? request.timelines : [...target.keys()];
-  const isClosed = partial || !("by" in target);
-  const { overviews, undecided } = await chooseTimelines(timelines, ids, isClosed);
+  const all = await timelinesAt(source);
+  const named = await readNamed(timelines, all, ids);
+  const alone = await surveyIfAlone(named, request);
+  const isClosed = partial || !("by" in target) || alone !== null;
+  // A single node has had partners only if it has left a cluster.
+  const needsNone = (one: Overview): boolean =>
+    isClosed || (one.base?.generation === 0 && atBase(one).former.length === 0);
+  const { overviews, undecided } = await addPartners(
+    timelines,
+    named.some(needsNone) ? [] : all,
+    named,
+  );
   for (const head of expected) await requireHead(overviews, head, ids);
   if ("by" in target && target.by === "index" && overviews.length > 1)
     throw new StrongroomError(
       "CONFIG_INVALID",
       "each group has its own indexes: use --time, with the time that `backup find` suggests",
     );
-  const { surveys, missed } = await surveyAll(overviews, request);
-  for (const [group, refusal] of undecided) if (!isRemoved(surveys, group)) throw refusal;
-  keepMembers(surveys);
+  const { surveys, missed } = await surveyAll(overviews, request, alone);
+  // A time that the named timelines lack is the better explanation of whatever else is wrong.
+  const required = request.namesCluster === true ? [] : named;
+  requireNamed(required, surveys, missed);
+  const members = requireMembers([...surveys.values()].map(atEnd), named, undecided);
+  for (const group of surveys.keys())
+    if (!members.some((one) => one.group === group)) surveys.delete(group);
+  requireNamed(required, surveys, missed);
   const wanted = new Map(surveys);
   await fitWithEarlierMoves(surveys, partial);
   const problem = ownerProblem(surveys, partial) ?? queuesProblem(surveys, partial);
-  if (problem !== null) throw missed[0] ?? incomplete(problem);
-  for (const { detail } of missed) source.warn(`a group is left out: ${detail}`);
+  if (problem !== null) throw [...missed.values()][0] ?? incomplete(problem);
+  for (const { detail } of missed.values()) source.warn(`a group is left out: ${detail}`);
   const steps = stepsOf(surveys);
   const listed = new Map<Overview, Uint8Array[]>();
   for (const overview of overviews)

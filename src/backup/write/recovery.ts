@@ -18,6 +18,7 @@ import { timelinesOf } from "../read/listing.ts";
 import { readTimelineRow } from "../timeline-row.ts";
 import { outlastsRecovery } from "./author.ts";
 import { answerMsMax, groupOf } from "./start.ts";
+import { headUnderFormerNumber } from "./timeline-match.ts";
 import { isUnreadable, type Reader, readAuthor, readableHeads, readHead } from "./writer-epochs.ts";
 
 const unchecked = (why: string) => new StrongroomError("RECOVERY_BACKUP_UNCHECKED", why);
@@ -65,8 +66,10 @@ async function compareAll(
       if (isOwn || !isUnreadable(error)) throw error;
     });
   }
-  if (own !== null && !names.some(({ timeline }) => timeline === own))
-    throw unchecked(`${reader.objects.url} has no timeline ${own}`);
+  if (own === null || names.some(({ timeline }) => timeline === own)) return;
+  const former = groupOf(replica.node) === 0 ? await headUnderFormerNumber(reader, own) : null;
+  if (former === null) throw unchecked(`${reader.objects.url} has no timeline ${own}`);
+  await compare(replica, reader, former.header, true);
 }
 
 /** Hazard: a group that is running in another etcd would take the recovered one for a copy. */

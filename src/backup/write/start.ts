@@ -24,7 +24,7 @@ import { giveWayTo } from "./fence.ts";
 import { pollMs, watchMs } from "./old-timelines.ts";
 import { type Successor, successorIn } from "./successor.ts";
 import { matchTimeline, otherTimelines } from "./timeline-match.ts";
-import { isUnreadable, readHead } from "./writer-epochs.ts";
+import { isUnreadable, type Reader, readHead } from "./writer-epochs.ts";
 
 export const answerMsMax = 5000;
 
@@ -91,9 +91,10 @@ async function check(
  * @returns true if the destination responded.
  * @throws BACKUP_AHEAD, DESTINATION_*.
  */
-export function requireNoTimeline(system: NodeSystem): Promise<boolean> {
+export function requireNoTimeline(system: NodeSystem, keks: Reader["keks"]): Promise<boolean> {
   return check(system, async (objects, signal) => {
-    const others = await otherTimelines({ objects, signal }, groupOf(system));
+    const reader = { objects, signal, keks, primitives: system.primitives };
+    const others = await otherTimelines(reader, groupOf(system));
     if (others !== null && system.options.backupNewTimeline !== true)
       throw new StrongroomError("BACKUP_AHEAD", others);
     await probe(system, objects, signal);

@@ -7,12 +7,21 @@ import type { LogIndex } from "../../base/brand.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { entryHeaderIn } from "../../formats/codec/log-entry.ts";
+import { readFormerGroups } from "../../state/keyspace/slots/group-list.ts";
 import type { BackupReplica } from "../backup-replica.ts";
-import { timelinesOf } from "../read/listing.ts";
+import { groupsAt, timelinesOf } from "../read/listing.ts";
 import { readTimelineRow } from "../timeline-row.ts";
 import { originalOfClone, otherWriter } from "./author.ts";
 import { type Successor, successorIn } from "./successor.ts";
-import { isUnreadable, type Reader, type ReadRecord, readHead } from "./writer-epochs.ts";
+import {
+  isUnreadable,
+  orUnreadable,
+  type Reader,
+  type ReadRecord,
+  readableHeads,
+  readHead,
+  readRecord,
+} from "./writer-epochs.ts";
 
 export type TimelineMatch =
   | { readonly kind: "continue"; readonly head: ReadRecord }
@@ -42,12 +51,25 @@ export const lost = (detail: string): TimelineMatch => {
   return { kind: "diverged", reason: new StrongroomError("BACKUP_TIMELINE_LOST", detail) };
 };
 
+/** The timelines under this number from a cluster that has since shrunk to the present group 0. */
+async function timelinesLeftBehind(reader: Reader, group: number): Promise<string[]> {
+  const idOf = ({ header }: ReadRecord): string => Buffer.from(header.database).toString("hex");
+  const former: string[] = [];
+  for (const head of await readableHeads(reader, 0)) {
+    const number = head.content.base;
+    const base = number === 0 ? null : await orUnreadable(readRecord(reader, head.header, number));
+    const rows = new Map(base?.content.kind === "base" ? base.content.slotRows : []);
+    former.push(idOf(head), ...readFormerGroups(rows).keys());
+  }
+  const heads = await readableHeads(reader, group);
+  return heads.filter((head) => former.includes(idOf(head))).map(({ header }) => header.timeline);
+}
+
 /** The reason why a database without a timeline must not use the destination, or null if it may. */
-export async function otherTimelines(
-  reader: Pick<Reader, "objects" | "signal">,
-  group: number,
-): Promise<string | null> {
-  const [first] = await timelinesOf(reader, group);
+export async function otherTimelines(reader: Reader, group: number): Promise<string | null> {
+  const all = await timelinesOf(reader, group);
+  const known = group > 0 && all.length > 0 ? await timelinesLeftBehind(reader, group) : [];
+  const first = all.find(({ timeline }) => !known.includes(timeline));
   if (first === undefined) return null;
   return `${reader.objects.url} has timeline ${first.timeline} from a different data set`;
 }
@@ -95,6 +117,15 @@ async function compare(replica: BackupReplica, head: ReadRecord): Promise<Timeli
   return { kind: "continue", head };
 }
 
+/** Data that has left its cluster is group 0, but its timeline keeps the former number. */
+export async function headUnderFormerNumber(reader: Reader, timeline: string) {
+  for (const group of await groupsAt(reader)) {
+    const head = group === 0 ? null : await orUnreadable(readHead(reader, { group, timeline }));
+    if (head !== null) return head;
+  }
+  return null;
+}
+
 /** @throws DESTINATION_*, KEK_*; LOG_CLOSED. */
 export async function matchTimeline(replica: BackupReplica, reader: Reader, group: number) {
   const row = readTimelineRow(replica);
@@ -120,6 +151,12 @@ export async function matchTimeline(replica: BackupReplica, reader: Reader, grou
   if (head !== null) return compare(replica, head);
   if (row !== "none" && row.writerEpoch === 0)
     return { kind: "begin", timeline: row.timeline } satisfies TimelineMatch;
+  const former =
+    row === "none" || group > 0 ? null : await headUnderFormerNumber(reader, row.timeline);
+  if (former !== null) {
+    const match = await compare(replica, former);
+    return match.kind === "continue" ? ({ kind: "begin", timeline: null } as const) : match;
+  }
   const others = await otherTimelines(reader, group);
   if (others !== null) return ahead(others);
   if (row !== "none") return lost(`${reader.objects.url} has no timeline ${row.timeline}`);

@@ -35,7 +35,7 @@ import type { ObjectStore } from "../../platform/objects/objects.ts";
 import type { BackupStatus, GroupBackup, Leftovers } from "../../replica/api/backup-api.ts";
 import type { ProofCount, Pruned } from "../../replica/api/key-api.ts";
 import { whileLogResponds } from "../../replica/propose/while-log-responds.ts";
-import { readGroupList } from "../../state/keyspace/slots/group-list.ts";
+import { readFormerGroups, readGroupList } from "../../state/keyspace/slots/group-list.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 import { lastDrillMs } from "../drills.ts";
 import { readTimelineRow, writerEpochAfterRetirement } from "../timeline-row.ts";
@@ -45,6 +45,7 @@ import { type BackupContext, firstError, Scope } from "./context.ts";
 import { holdersOf, leftoversOf, leftoversOfFormer } from "./holders.ts";
 import { addBackupJobs } from "./jobs.ts";
 import { LeaderBackup } from "./leader-backup.ts";
+import { addPlanCheck } from "./plan-check.ts";
 import { readBack } from "./read-back.ts";
 import { keepMsDefault } from "./retention.ts";
 import { addSharingCheck } from "./sharing.ts";
@@ -79,6 +80,7 @@ export class BackupWriter implements GroupBackup {
   private readonly replica: BackupReplica;
   private readonly context: BackupContext;
   private readonly sharing: Job;
+  private readonly planCheck: Job;
   private leaderBackup: LeaderBackup | null = null;
   private isStopped = false;
   /** The monotonic time of the first call to `finish`. All calls share one deadline. */
@@ -118,6 +120,7 @@ export class BackupWriter implements GroupBackup {
       counts: { uploadedBytes: 0, gaps: 0, rowWrites: 0 },
     };
     this.sharing = addSharingCheck(replica, objects);
+    this.planCheck = addPlanCheck(replica, objects, () => this.leaderBackup?.known?.timeline);
     proposer.observe({
       sent: (batch, entry, timeMs) => capture.sent(batch, entry, wallTimeOf(replica, timeMs)),
       ended: (batch, index) => capture.ended(batch, index),
@@ -319,7 +322,7 @@ export class BackupWriter implements GroupBackup {
   /** The reported error, for the status. The message of a bug may quote user data. */
   private get problem(): string {
     const error = Object.values(this.context.jobs).find((job) => job.reported)?.reported?.error;
-    if (error === undefined) return this.sharing.problem;
+    if (error === undefined) return this.sharing.problem || this.planCheck.problem;
     if (isStrongroomError(error)) return error.explain();
     return new StrongroomError("BACKUP_BEHIND", "see the node's log for the cause").explain();
   }
@@ -381,8 +384,9 @@ export class BackupWriter implements GroupBackup {
     const after = { timeline: own, writerEpoch: Math.max(0, ...writerEpochs) };
     const query = { database: replica.place.cluster, group: context.group, isHolder, after };
     const { reader } = this.requireLeaderBackup().scope;
-    const listed = [...readGroupList(replica.engine.slots.rows)];
-    const groups = new Map(listed.map(([group, { removed }]) => [group, removed !== true]));
+    const { rows } = replica.engine.slots;
+    const groups = new Map([...readFormerGroups(rows).values()].map((group) => [group, false]));
+    for (const [group, { removed }] of readGroupList(rows)) groups.set(group, removed !== true);
     const found = await leftoversOf(reader, query);
     const former = await leftoversOfFormer(reader, groups.set(context.group, true));
     return {

@@ -78,6 +78,12 @@ export const backupErrors = {
     kept: "the data is not affected, but no single destination will hold a complete backup",
     todo: "mount the same network directory on every machine, or give all nodes the same bucket",
   },
+  BACKUP_NOT_RESTORABLE: {
+    retryable: true,
+    what: "the timelines at the destination do not add up to a backup of the whole cluster",
+    kept: "the data is not affected, and this group's own backup continues",
+    todo: "give the nodes of all groups the same --backup, and run `strongroom backup verify`",
+  },
   BACKUP_CONFLICT: {
     retryable: true,
     what: "another node has written the next record of the timeline",

@@ -19,6 +19,12 @@ export const restoreErrors = {
     kept: nothingWritten,
     todo: "use --timeline to choose one from `strongroom backup list`",
   },
+  BACKUP_TIMELINE_UNUSED: {
+    retryable: false,
+    what: "the timeline belongs to a group that was no longer in the cluster at this point in time",
+    kept: nothingWritten,
+    todo: "choose an earlier --time, or a remaining group's timeline from `strongroom backup list`",
+  },
   BACKUP_TIMELINE_UNKNOWN: {
     retryable: false,
     what: "the destination has no such timeline",

@@ -7,6 +7,7 @@ import { describeAuthor, describeOrigin } from "../../backup/read/authorship.ts"
 import { parseExpectedHead, requireHead } from "../../backup/read/expected-head.ts";
 import { type Finding, findCommands, loggedCommands } from "../../backup/read/find.ts";
 import { overviewOf, renderMs } from "../../backup/read/overview.ts";
+import { problemsOf } from "../../backup/read/restorable.ts";
 import { timelineNamed, timelinesAt } from "../../backup/read/source.ts";
 import { headOf, type Listed, listTimelines } from "../../backup/read/summary.ts";
 import { printable } from "../../backup/read/timeline.ts";
@@ -100,8 +101,12 @@ export async function verify(session: Session): Promise<number> {
     restorable: Boolean(overview?.base),
     ...(overview === null ? { head: "", headTime: "" } : headOf(overview)),
   }));
-  const problems = timelines.flatMap((one) => one.problems);
-  session.print({ full, timelines, damage: problems.length }, () => [
+  const problems = await problemsOf(
+    session.source,
+    results,
+    listOf(options, "timeline").length > 0,
+  );
+  session.print({ full, timelines, problems, damage: problems.length }, () => [
     ...renderTable([
       ["group", "timeline", "newest record", "records", "parts", "size"],
       ...timelines.map(({ group, timeline, headTime, records, parts, bytes }) => {

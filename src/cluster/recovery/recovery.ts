@@ -47,6 +47,8 @@ interface RecoveryDeps {
   readonly guard: Pick<DirectoryGuard, "rivalIn">;
   /** The node and its membership, which are replaced whenever it reopens its group. */
   readonly present: () => { readonly node: NodeContext; readonly log: ClusterLog };
+  /** True if a mark of removal in the directory is about an earlier group with this number. */
+  readonly hasInheritedNumber: () => boolean;
   readonly peers: Peers;
 }
 
@@ -160,7 +162,8 @@ export class Recovery {
     const listed = await directory.inspect();
     const { node } = this.deps.present();
     const own = node.keeper.document;
-    const listing = { ...listed, rival: await guard.rivalIn(listed.document, own) };
+    const isRemoved = listed.isRemoved && !this.deps.hasInheritedNumber();
+    const listing = { ...listed, isRemoved, rival: await guard.rivalIn(listed.document, own) };
     const listedGeneration = claimedGeneration({ ...seen, document: listed.document }, node);
     requireOwnGroup(listing, request, {
       lacksLog: !seen.hasEntries || claimedGeneration(seen, node) < listedGeneration,

@@ -18,6 +18,8 @@ export class TestGroups {
   readonly nodes: TestNode[] = [];
   /** Those of group 0. Null founds it as the only group. */
   firstSlots: string | null = allSlots;
+  /** Required if the groups share a backup destination. */
+  hasNumberedPlaces = false;
 
   async open(options: Partial<NodeOptions> = {}, deps: NodeDeps = {}): Promise<this> {
     await this.add(options, deps);
@@ -35,6 +37,7 @@ export class TestGroups {
   prepare(): TestCluster {
     const cluster = new TestCluster(this.peers);
     cluster.groups = this.viewOf(this.clusters.push(cluster) - 1);
+    if (this.hasNumberedPlaces) cluster.placeNumber = cluster.groups.own;
     return cluster;
   }
 

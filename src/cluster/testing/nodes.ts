@@ -25,6 +25,9 @@ export class TestCluster {
   /** The other groups that the next nodes see. */
   groups: ClusterGroups | null = null;
 
+  /** The group number in the keyring document, and in the names of the backup. */
+  placeNumber = 0;
+
   /** @param peers - Several groups share them. */
   constructor(peers = new LocalPeers()) {
     this.peers = peers;
@@ -87,7 +90,8 @@ export class TestCluster {
 
   /** The connection of a new process to the shared storage. */
   protected connect(_nodeId: string): ClusterRoot {
-    return this.storage.connect(Date.now);
+    const root = this.storage.connect(Date.now);
+    return Object.assign(root, { place: { ...root.place, group: this.placeNumber } });
   }
 
   /** Ends the memberships of a node, as its death does. */

@@ -66,7 +66,7 @@ async function plan(timelines: Timelines, { timeline }: PastParts, { target }: P
   const foreignErasures = { apply: all.map((one) => one.timeline), ignore: [] };
   const own = timeline === "" ? [] : [timeline];
   const request = { target, timelines: own, expected: [], partial: false, foreignErasures };
-  return planRestore(timelines, request);
+  return planRestore(timelines, { ...request, namesCluster: true });
 }
 
 /** @throws PAST_DISK_FULL. */

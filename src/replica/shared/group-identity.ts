@@ -72,8 +72,8 @@ export class GroupIdentity implements Identity {
   private standaloneObstacle(): string | null {
     const { table, rows } = this.slots;
     const hasOthers = [...readGroupList(rows).values()].some(({ removed }) => !removed);
-    if (table !== null || hasOthers || new SlotState(rows).isMigrating)
-      return "a cluster that has several groups, or has ever migrated slots, needs cluster clients";
+    if ((table !== null && this.mayBeStandalone) || hasOthers || new SlotState(rows).isMigrating)
+      return "a cluster that has several groups needs cluster clients. Remove the others first";
     if (this.mayBeStandalone) return null;
     return "older nodes would ignore it. Upgrade all nodes, and run `strongroom upgrade` first";
   }

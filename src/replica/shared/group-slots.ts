@@ -61,9 +61,13 @@ export class GroupSlots implements SlotOwnership {
     return this.table === null ? allSlots : formatSlots(this.table);
   }
 
+  private get isClaimed(): boolean {
+    return new SlotState(this.rows).isClaimed;
+  }
+
   /** True unless this copy shows that the group has the cluster's users. See `group-setup.ts`. */
   get awaitsSetup(): boolean {
-    return this.group > 0 && (!this.rows.has("owned") || this.rows.has(setupRow));
+    return this.group > 0 && (!this.isClaimed || this.rows.has(setupRow));
   }
 
   /** @throws GROUP_SETUP_PENDING. */
@@ -83,8 +87,8 @@ export class GroupSlots implements SlotOwnership {
 
   private update(): void {
     this.isRead = true;
-    const owned = this.stored.all.get("owned") ?? this.first;
-    const isDivided = owned !== null || this.remaining.size > 0 || this.givenUp !== undefined;
+    const owned = this.stored.all.get("owned") ?? (this.isClaimed ? null : this.first);
+    const isDivided = owned !== null || this.remaining.size > 0 || this.unrecordedLoss.includes(1);
     this.current = isDivided
       ? difference(parseSlots(owned ?? allSlots), this.unrecordedLoss)
       : null;
@@ -102,7 +106,7 @@ export class GroupSlots implements SlotOwnership {
    *   says now.
    */
   async claim(mayBeAlone = false): Promise<void> {
-    if (this.first !== null && !this.rows.has("owned")) {
+    if (this.first !== null && !this.isClaimed) {
       const setup = this.group > 0 ? [{ name: setupRow, from: "", to: "yes" }] : [];
       if (mayBeAlone) this.first = null;
       else await this.change([{ name: "owned", from: "", to: this.first }, ...setup]);
@@ -116,7 +120,7 @@ export class GroupSlots implements SlotOwnership {
 
   async change(changes: readonly RowChange[]): Promise<boolean> {
     const owned = changes.find(({ name }) => name === "owned");
-    const left = owned === undefined ? null : parseSlots(owned.to);
+    const left = owned === undefined || owned.to === "" ? null : parseSlots(owned.to);
     if (left !== null) this.remaining.add(left);
     this.update();
     try {

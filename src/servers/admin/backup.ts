@@ -5,6 +5,7 @@
  */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { problemsOf } from "../../backup/read/restorable.ts";
 import { timelinesAt } from "../../backup/read/source.ts";
 import { listTimelines } from "../../backup/read/summary.ts";
 import { Timelines } from "../../backup/read/timeline.ts";
@@ -61,7 +62,7 @@ async function verifyAll(
     if (found) backend.reportBackupCorruption(new StrongroomError(found.code, found.detail));
     results.push(result);
   }
-  const problems = results.flatMap((one) => one.problems);
+  const problems = await problemsOf({ ...all.source, progress: () => {} }, results, false);
   if (problems.length === 0 && !results.some(({ overview }) => overview?.base))
     throw new StrongroomError("BACKUP_NOT_FOUND", "no timeline has a base backup");
   return {

@@ -5,6 +5,7 @@
  *
  *   group:NUMBER   "cluster floor": the cluster id, and the highest active peer key so far.
  *                  The word "removed" may follow
+ *   former:CLUSTER the number of a group in a cluster that this data has left
  * @module
  */
 import type { RowChange } from "../stored-rows.ts";
@@ -22,6 +23,14 @@ export interface ListedGroup {
 export type GroupList = ReadonlyMap<number, ListedGroup>;
 
 const prefix = "group:";
+
+export const formerGroupRow = (cluster: string): string => `former:${cluster}`;
+
+/** The numbers of the groups in the clusters that this data has left, by their cluster id. */
+export function readFormerGroups(rows: ReadonlyMap<string, string>): Map<string, number> {
+  const found = [...rows].filter(([name]) => name.startsWith(formerGroupRow("")));
+  return new Map(found.map(([name, group]) => [name.split(":")[1], Number(group)]));
+}
 
 export function readGroupList(rows: ReadonlyMap<string, string>): GroupList {
   const list = new Map<number, ListedGroup>();

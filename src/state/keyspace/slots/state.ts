@@ -5,6 +5,7 @@
  * has no effect.
  *
  *   owned      the slots that the group owns. If missing, it owns all slots
+ *   undivided  exists if `owned` was deleted because the group was left alone, so it is not new
  *   out        "number state target slots problem" of the last move to another group
  *   in:GROUP   "number state slots parts" of the last move from that group
  *   leftover   slots that the group does not own, but in which it may still have keys
@@ -55,6 +56,7 @@ export const leftoverRow = "leftover";
 export const givenUpRow = "given-up";
 export const removedRow = "removed";
 export const setupRow = "setup";
+export const undividedRow = "undivided";
 export const queuesRow = "queues";
 export const identityRow = "cluster-enabled";
 /** The row for the last migration from a group. */
@@ -77,6 +79,11 @@ export class SlotState {
 
   get owned(): SlotTable {
     return parseSlots(this.rows.get("owned") ?? allSlots);
+  }
+
+  /** False until the log says which slots the group has. One that began alone has all. */
+  get isClaimed(): boolean {
+    return this.rows.has("owned") || this.rows.has(undividedRow);
   }
 
   get isStandalone(): boolean {
