@@ -36,6 +36,9 @@ export interface Node {
   program: string;
   /** A node with a token starts with `cluster join`. */
   token?: string;
+  /** For a copy that runs beside the cluster. */
+  readonly settings?: object;
+  readonly isSingleNode?: boolean;
 }
 
 /** The later groups are smaller, to save CPU time. */
@@ -54,6 +57,10 @@ export class Cluster {
   /** The passwords that the users `default` and `app` have had, the current one first. */
   readonly passwords = [`${marker}-password`];
   encryption: "off" | "migrate" | "on" = "on";
+  /** The destination of the backup. */
+  backup: string;
+  /** The highest group number so far, because that of a removed group cannot be used again. */
+  lastGroup = 0;
   isSingleNode = false;
   /** The cluster is made by `cluster init`, so `etcd` is not used. */
   hasOwnEtcd = false;
@@ -67,6 +74,7 @@ export class Cluster {
 
   constructor(site: Site) {
     this.site = site;
+    this.backup = site.path("backup");
     this.etcd = new Etcd(site);
     this.authority = new Authority(site.path("etc", "nodes"));
     this.keks = [this.createKek(), this.createKek()];
@@ -135,12 +143,13 @@ export class Cluster {
       requirepass: this.passwords[0],
       encryption: this.encryption,
       kek: this.encryption === "off" ? [] : this.keks,
-      backup: this.encryption === "on" ? this.site.path("backup") : [],
+      backup: this.encryption === "on" ? this.backup : [],
       "state-dir": node.stateDir,
       "cache-bytes": "16mb",
       "accept-risk": ["kek-on-same-disk", "backup-on-data-disk", "no-drill", ...ofVersion],
-      ...(this.isSingleNode ? {} : ofMember),
+      ...(this.isSingleNode || node.isSingleNode ? {} : ofMember),
       ...this.overrides(node),
+      ...node.settings,
     };
     const lines = Object.entries(settings).flatMap(([name, values]) =>
       [values].flat().map((value) => `${name} ${value}\n`),

@@ -24,7 +24,7 @@ import { Writer } from "./writer.ts";
 const passMsPerKey = 0.06;
 const passBytesPerMs = 5000;
 /** A restore may undo a late revocation, and groups with different users exchange no slots. */
-const withoutRevocations = ["restore", "add-group", "balance"];
+const withoutRevocations = ["restore", "add-group", "balance", "shrink", "shrink-and-detach"];
 
 export const passMsOf = ({ keys, valueBytes }: Size): number =>
   keys * (passMsPerKey + valueBytes / passBytesPerMs);

@@ -30,7 +30,7 @@ const selecting = (timelines: string[]) => timelines.map((id) => `--timeline ${i
 /** Runs a command for each timeline of a removed group, or from before a restore. */
 export async function forOldTimelines(operator: Operator, lineFor: (timeline: string) => string) {
   const { cluster } = operator;
-  const objects = globSync("*/*/*/*", { cwd: cluster.site.path("backup") });
+  const objects = globSync("*/*/*/*", { cwd: cluster.backup });
   const all = new Set(objects.map((path) => path.split("/")[1]));
   if (all.size === cluster.groups.length) return;
   const old = [...all.difference(new Set(await currentTimelines(cluster)))];

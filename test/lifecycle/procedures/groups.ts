@@ -5,6 +5,8 @@
 import assert from "node:assert/strict";
 import { adminOf, type Cluster } from "../cluster.ts";
 import type { Operator } from "../operator.ts";
+import { currentTimelines, restore } from "./backup.ts";
+import { recover } from "./machines.ts";
 
 const slotCount = 16384;
 
@@ -14,12 +16,12 @@ async function slotsOwnedBy(cluster: Cluster, group: number): Promise<number> {
   return [...(ranges ?? [])].reduce((sum, [, from, to = from]) => sum + +to - +from + 1, 0);
 }
 
-async function removeGroup(operator: Operator, group: number): Promise<void> {
+async function removeGroup(operator: Operator, group: number, heir = 0): Promise<void> {
   const { cluster } = operator;
   if ((await slotsOwnedBy(cluster, group)) > 0)
-    await operator.run(`cluster move --from ${group} --to 0 --count ${slotCount}`);
+    await operator.run(`cluster move --from ${group} --to ${heir} --count ${slotCount}`);
   // The group deletes the keys of its former slots in the background.
-  const expected = { at: await operator.pick(0), notYet: /still (deleting|in progress)/ };
+  const expected = { at: await operator.pick(heir), notYet: /still (deleting|in progress)/ };
   await operator.change(`cluster remove-group ${group}`, expected);
   await cluster.destroy(cluster.nodes.filter((node) => node.group === group));
 }
@@ -28,7 +30,8 @@ async function removeGroup(operator: Operator, group: number): Promise<void> {
 export async function addGroup(operator: Operator): Promise<void> {
   const { cluster } = operator;
   const last = Math.max(...cluster.groups);
-  const group = last + 1;
+  const group = Math.max(last, cluster.lastGroup) + 1;
+  cluster.lastGroup = group;
   const founders = cluster.addMissing(group);
   for (const node of founders) cluster.launch(node);
   if (cluster.clientMode === "standalone") {
@@ -55,4 +58,52 @@ export async function balance(operator: Operator): Promise<void> {
     for (const group of cluster.groups)
       assert.equal(await slotsOwnedBy(cluster, group), slotCount / 2);
   });
+}
+
+export async function removeAddedGroups(operator: Operator): Promise<void> {
+  for (const group of operator.cluster.groups.slice(1)) await removeGroup(operator, group);
+}
+
+/** The only group accepts keys of different slots, and its backup passes the verification. */
+async function requireOrdinary(operator: Operator): Promise<void> {
+  const { cluster } = operator;
+  const at = await operator.pick();
+  const { featureLevel } = (await adminOf(at).status()).node;
+  if (featureLevel >= 3) await cluster.send(at, "MGET", "one slot", "another slot");
+  const [timeline] = await currentTimelines(cluster);
+  await operator.run(`backup verify --timeline ${timeline}`, { offline: true });
+}
+
+/** Grows, returns to group 0, and restores the backup. */
+export async function shrink(operator: Operator): Promise<void> {
+  await balance(operator);
+  await removeAddedGroups(operator);
+  await requireOrdinary(operator);
+  await restore(operator);
+}
+
+/** Grows, removes group 0, makes the other one group 0 of a new cluster, and restores that. */
+export async function shrinkAndDetach(operator: Operator): Promise<void> {
+  const { cluster } = operator;
+  await balance(operator);
+  const [, heir] = cluster.groups;
+  await removeGroup(operator, 0, heir);
+  await requireOrdinary(operator);
+  const leader = await cluster.leaderOf(heir);
+  const others = cluster.nodes.filter((node) => node !== leader);
+  for (const node of [...others, leader]) await cluster.stop(node);
+  await cluster.destroy(others);
+  await cluster.etcd.destroy();
+  const { token: _, ...machine } = leader;
+  const at = { ...machine, group: 0 };
+  cluster.nodes = [at];
+  cluster.lastGroup = 0;
+  const expected = { at, offline: true, alreadyDone: /DETACH_NOT_MEMBER/ };
+  for (const how of ["detach", "attach"])
+    await operator.change(`cluster ${how} --data-dir ${at.dataDir}`, expected);
+  await cluster.etcd.create();
+  cluster.launch(at);
+  await recover(operator);
+  await requireOrdinary(operator);
+  await restore(operator);
 }

@@ -5,8 +5,9 @@
  */
 import type { Operator } from "../operator.ts";
 import { restore } from "./backup.ts";
+import { moveBackup, rehearseRecovery, runStagingClone } from "./copies.ts";
 import { changePassword, renewCertificates } from "./credentials.ts";
-import { addGroup, balance } from "./groups.ts";
+import { addGroup, balance, shrink, shrinkAndDetach } from "./groups.ts";
 import {
   changeAllKeks,
   changeKek,
@@ -43,6 +44,9 @@ const common: Procedures = {
   "lock-out": lockOut,
   erase,
   restore,
+  "rehearse-recovery": rehearseRecovery,
+  "staging-clone": runStagingClone,
+  "move-backup": moveBackup,
   "renew-certificates": renewCertificates,
   "change-password": changePassword,
   upgrade,
@@ -56,6 +60,8 @@ const withExternalEtcd: Procedures = {
   "lose-etcd": loseEtcd,
   "add-group": addGroup,
   balance,
+  shrink,
+  "shrink-and-detach": shrinkAndDetach,
 };
 
 const withOwnEtcd: Procedures = {
