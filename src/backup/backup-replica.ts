@@ -27,6 +27,8 @@ export interface BackupReplica
     | "position"
     | "contains"
     | "afterEntry"
+    | "hasCaughtUp"
+    | "backup"
   > {
   /** A node halts if its backup shows that its data is an old copy. */
   readonly applier: Pick<Replica["applier"], "halt">;

@@ -51,8 +51,10 @@ function sourcesLead(all: StepsByGroup, target: SlotState): boolean {
 /** A group with a premature step, and the position of the first such step. */
 export function firstPrematureStep(all: StepsByGroup): { group: number; nth: number } | null {
   for (const [group, steps] of all) {
+    // Renumbered data may still record migrations with the group whose number it now has.
+    const others = new Map([...all].filter(([other]) => other !== group));
     const fits = ({ state }: SlotStep) =>
-      targetFollows(all, group, state) && sourcesLead(all, state);
+      targetFollows(others, group, state) && sourcesLead(others, state);
     const nth = steps.findIndex((step) => !fits(step));
     if (nth >= 0) return { group, nth };
   }
@@ -69,7 +71,7 @@ export interface Ownership {
 export function ownershipOf(all: StepsByGroup, group: number): Ownership {
   const own = stateAt(all, group) as SlotState;
   // Only the first group can lack the row, because it started alone.
-  let slots = own.isClaimed || group === 0 ? own.owned : new Uint8Array(slotCount);
+  let slots = own.areSlotsRecorded || group === 0 ? own.owned : new Uint8Array(slotCount);
   const undone: number[] = [];
   for (const source of own.sources) {
     const move = own.incoming(source);

@@ -68,11 +68,11 @@ export function membersAmong(all: readonly Candidate[], named: readonly number[]
   drop((one, other) => one.database === other.database && rank(one) > rank(other));
   drop((one, other) => one.former.includes(other.database));
   // Other clusters, which the data has never met.
-  const isStranger = (one: Candidate): boolean =>
+  const isUnrelated = (one: Candidate): boolean =>
     one.list.size > 0 && !members.some((other) => rank(other) > 1 && knows(one, other));
   drop(
     (one, other) =>
-      rank(one) > 1 && rank(other) < 2 && !one.list.has(other.group) && isStranger(other),
+      rank(one) > 1 && rank(other) < 2 && !one.list.has(other.group) && isUnrelated(other),
   );
   drop((one, other) => one.list.get(other.group)?.removed === true);
   for (const one of members)

@@ -14,10 +14,9 @@
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { stopLogOf } from "../../cluster/directory-guard.ts";
-import { claimedDocument } from "../../cluster/document.ts";
+import { lineageOf } from "../../cluster/recovery/log-match.ts";
 import { withinAnswer } from "../../platform/objects/objects.ts";
 import { definePeerCall } from "../../replica/api/peer-call.ts";
-import type { Replica } from "../../replica/replica.ts";
 import { liveOthers } from "../../storage/log/cluster-log.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 import { describeAuthor } from "../read/authorship.ts";
@@ -34,7 +33,7 @@ const pollMs = 200;
  */
 type TimelineView = "written" | "intact" | "no-objection";
 
-async function viewOf(replica: Replica): Promise<TimelineView> {
+async function viewOf(replica: BackupReplica): Promise<TimelineView> {
   const { node, backup } = replica;
   const { destination, primitives, kekSet, cluster } = node;
   const row = readTimelineRow(replica);
@@ -60,7 +59,7 @@ function orNull(error: unknown): null {
 export const timelineViewCall = definePeerCall(
   "timeline-view",
   { idempotent: true, timeoutMs: 3 * viewMsMax },
-  async (replica: Replica): Promise<TimelineView> => {
+  async (replica: BackupReplica): Promise<TimelineView> => {
     if (replica.machine.midEntry || !replica.hasCaughtUp || replica.state.isStopping)
       throw new StrongroomError("PEER_BEHIND", "it is not following the log");
     return (await viewOf(replica).catch(orNull)) ?? "no-objection";
@@ -99,8 +98,7 @@ export async function giveWayTo(
   const { cluster, keeper, alarm, destination } = replica.node;
   if (cluster === null) return null;
   const { root } = cluster;
-  const inEtcd = claimedDocument(await root.keyring(), root.place);
-  if (inEtcd !== null && inEtcd.generation > keeper.document.generation) return null;
+  if (lineageOf(await root.recovery.inspect(), replica.node) !== "same") return null;
   const views = await viewsOfOthers(replica, when === "starting");
   if (views.includes("written")) return null;
   const by = describeAuthor(author);

@@ -158,6 +158,24 @@ test("backup: an emptied destination gets a new timeline, with an alarm", async 
   expect(eventsOf(node)).toEqual(["backup-new-timeline"]);
 });
 
+test("backup: a killed node that has moved to another host continues its timeline", async () => {
+  const { destination, disk } = await stopped();
+  const killed = await openWithBackup(disk, destination);
+  await caughtUp(killed);
+  const remaining = new MemoryObjects(new Map(destination.objects));
+  const moved = await openWithBackup(disk.fork({ kind: "kept" }), remaining, {}, { host: "other" });
+  await caughtUp(moved);
+  expect([statusOf(moved).timeline, moved.alarms]).toEqual([statusOf(killed).timeline, []]);
+});
+
+test("backup: a refusal at a foreign destination leaves a node that starts", async () => {
+  const { destination, disk } = await stopped();
+  await expect(openWithBackup(disk, (await stopped()).destination)).rejects.toMatchObject(ahead);
+  const corrected = await openWithBackup(disk, destination);
+  await caughtUp(corrected);
+  expect([timelinesIn(destination.objects).length, corrected.alarms]).toEqual([1, []]);
+});
+
 test("backup: a start without the backup raises an alarm", async () => {
   const { disk } = await stopped();
   const alone = await openTestNode(disk, backupOptions, { openKek });

@@ -41,7 +41,7 @@ export const backupErrors = {
   },
   BACKUP_OF_RECOVERY: {
     retryable: false,
-    what: "this node's backup destination shows a recovery of its group, which may have been a drill",
+    what: "this node's backup destination shows a recovery of its group, or a drill",
     kept: "only this node refuses to serve; its data, the log and the backup were not changed",
     todo:
       "if it was a drill, correct --backup or the mount and start again, or start once with " +

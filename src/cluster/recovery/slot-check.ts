@@ -80,7 +80,7 @@ export async function claimRecoveredSlots(
   const groups = node.cluster?.groups;
   if (groups?.directory == null) return undefined;
   const { rows, text, unrecordedLoss } = engine.slots;
-  const hasSlots = new SlotState(rows).isClaimed || role.mayBeAlone;
+  const hasSlots = new SlotState(rows).areSlotsRecorded || role.mayBeAlone;
   const state = new SlotState(hasSlots ? rows : new Map([...rows, ["owned", text]]));
   // An earlier recovery may have ended before a leader could record what it gave up.
   const allowed = union(parseSlots(accepted), unrecordedLoss);

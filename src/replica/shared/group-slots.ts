@@ -61,13 +61,13 @@ export class GroupSlots implements SlotOwnership {
     return this.table === null ? allSlots : formatSlots(this.table);
   }
 
-  private get isClaimed(): boolean {
-    return new SlotState(this.rows).isClaimed;
+  private get areSlotsRecorded(): boolean {
+    return new SlotState(this.rows).areSlotsRecorded;
   }
 
   /** True unless this copy shows that the group has the cluster's users. See `group-setup.ts`. */
   get awaitsSetup(): boolean {
-    return this.group > 0 && (!this.isClaimed || this.rows.has(setupRow));
+    return this.group > 0 && (!this.areSlotsRecorded || this.rows.has(setupRow));
   }
 
   /** @throws GROUP_SETUP_PENDING. */
@@ -87,7 +87,7 @@ export class GroupSlots implements SlotOwnership {
 
   private update(): void {
     this.isRead = true;
-    const owned = this.stored.all.get("owned") ?? (this.isClaimed ? null : this.first);
+    const owned = this.stored.all.get("owned") ?? (this.areSlotsRecorded ? null : this.first);
     const isDivided = owned !== null || this.remaining.size > 0 || this.unrecordedLoss.includes(1);
     this.current = isDivided
       ? difference(parseSlots(owned ?? allSlots), this.unrecordedLoss)
@@ -106,7 +106,7 @@ export class GroupSlots implements SlotOwnership {
    *   says now.
    */
   async claim(mayBeAlone = false): Promise<void> {
-    if (this.first !== null && !this.isClaimed) {
+    if (this.first !== null && !this.areSlotsRecorded) {
       const setup = this.group > 0 ? [{ name: setupRow, from: "", to: "yes" }] : [];
       if (mayBeAlone) this.first = null;
       else await this.change([{ name: "owned", from: "", to: this.first }, ...setup]);

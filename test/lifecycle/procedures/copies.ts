@@ -1,5 +1,5 @@
 /**
- * Ordinary life with copies of the database and of its backup, none of which may disturb the
+ * Routine work with copies of the database and of its backup, none of which may disturb the
  * cluster. See recovery.md, restore.md and backup.md in docs/operations.
  * @module
  */
@@ -60,7 +60,7 @@ export async function moveBackup({ cluster }: Operator): Promise<void> {
 }
 
 /** Recovers a copy of a machine with its own destination, to which the cluster then moves. */
-export async function rehearseRecovery(operator: Operator): Promise<void> {
+export async function runRecoveryDrill(operator: Operator): Promise<void> {
   const { cluster, choices } = operator;
   await removeAddedGroups(operator);
   const original = await operator.pick();

@@ -5,7 +5,7 @@
  */
 import type { Operator } from "../operator.ts";
 import { restore } from "./backup.ts";
-import { moveBackup, rehearseRecovery, runStagingClone } from "./copies.ts";
+import { moveBackup, runRecoveryDrill, runStagingClone } from "./copies.ts";
 import { changePassword, renewCertificates } from "./credentials.ts";
 import { addGroup, balance, shrink, shrinkAndDetach } from "./groups.ts";
 import {
@@ -44,7 +44,7 @@ const common: Procedures = {
   "lock-out": lockOut,
   erase,
   restore,
-  "rehearse-recovery": rehearseRecovery,
+  "recovery-drill": runRecoveryDrill,
   "staging-clone": runStagingClone,
   "move-backup": moveBackup,
   "renew-certificates": renewCertificates,

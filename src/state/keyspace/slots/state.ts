@@ -82,7 +82,7 @@ export class SlotState {
   }
 
   /** False until the log says which slots the group has. One that began alone has all. */
-  get isClaimed(): boolean {
+  get areSlotsRecorded(): boolean {
     return this.rows.has("owned") || this.rows.has(undividedRow);
   }
 
