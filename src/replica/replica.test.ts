@@ -30,7 +30,7 @@ test("retired key: a follower with data under it replaces its store by a snapsho
   });
   await retired;
   await until(() => replica.state.haltedBy !== null);
-  expect(afterPowerCut, "the store is marked when the node halts").toContain("incoming");
+  expect(afterPowerCut, "the store stays until a copy begins").not.toContain("incoming");
   await until(() => alarms.some((alarm) => alarm.startsWith("snapshot-received")));
   await inStep([leader, follower]);
   expect(await follower.run("get", "k")).toBe("$1\r\nv\r\n");
