@@ -58,6 +58,7 @@ function group(options: object = { recoveryWaitMs: 0 }, listing?: { rival?: obje
       ? { inspect: async () => ({ document: null, foreignMembers: [], ...listing }) }
       : null,
     guard: { rivalIn: async () => listing?.rival ?? null },
+    hasInheritedNumber: () => false,
     present: () => ({ node, log }),
     peers: { atNode },
   } as never);

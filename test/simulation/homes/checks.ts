@@ -2,7 +2,7 @@
  * The checks of a cluster with several etcds.
  * @module
  */
-import { formatSlots, haveCommon } from "../../../src/base/slots.ts";
+import { allSlots, formatSlots, haveCommon, parseSlots } from "../../../src/base/slots.ts";
 import { decodeLiveness } from "../../../src/storage/log/etcd/format/liveness.ts";
 import { type Cluster, etcdRoot, type Group, valueIn } from "../cluster.ts";
 import { need } from "../heal.ts";
@@ -10,10 +10,13 @@ import type { Machine } from "../machine.ts";
 import { Finding } from "../world.ts";
 
 const pollMs = 100;
+const everySlot = parseSlots(allSlots);
 
 /** The slots that a machine serves under a valid lease, or null. */
 function servedBy({ node, process }: Machine): Uint8Array | null {
-  return process?.held === null && node?.cluster?.isMaster ? node.engine.slots.table : null;
+  if (process?.held !== null || !node?.cluster?.isMaster) return null;
+  // The last remaining group has no table, and serves all slots.
+  return node.engine.slots.table ?? everySlot;
 }
 
 /** @throws Finding if two of these machines serve the same slot. */
