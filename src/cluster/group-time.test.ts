@@ -119,6 +119,7 @@ test("group time: it waits for clocks that were set back, also across a handover
   cluster.setAll(-hourMs - 40_000);
   await pause(30_000);
   expect(await leader.run("set", "k", "v")).toMatch("NODE_CLOCK_BEHIND");
+  expect(leader.node.cluster?.leads).toBe(true);
   cluster.group.mayLead = (id) => id === "b";
   await leader.node.cluster?.resign();
   await pause(15_000);

@@ -140,6 +140,13 @@ export async function attachToNewLog(stopped: StoppedNode, { recovery, place }: 
   return (await recovery.adopt(adoption)) ? keeper.document : null;
 }
 
+/** Refuses what would otherwise fail only after the member has been given a log of its own. */
+function requireStartable({ guard, node, position }: Replica): void {
+  if (guard.refusal !== null) throw guard.refusal;
+  if ((node.options.skipEntry ?? 0) > position.index)
+    throw new StrongroomError("KEY_SKIP_REFUSED", `the store ends at entry ${position.index}`);
+}
+
 /**
  * Converts a cluster member into a single node.
  * @returns the position of the member's store, which excludes later entries of the cluster's log.
@@ -157,6 +164,7 @@ export async function detach(stopped: StoppedNode): Promise<Position> {
     if (position.index === 0) throw new StrongroomError("DATA_DIR_EMPTY", "its store is empty");
     const { text } = engine.slots;
     if (text !== allSlots) throw new StrongroomError("DETACH_SEVERAL_GROUPS", `slots ${text}`);
+    requireStartable(member);
     stopped.forgetPosition();
     await rewindKeyringFile(member);
     // The file may have been rebuilt, and a rerun needs it to recognize a partial log.

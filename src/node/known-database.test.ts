@@ -10,8 +10,9 @@ import { checkDurability } from "../platform/testing/durability.ts";
 import { type CrashVariant, MemoryDisk } from "../platform/testing/memory-disk.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import { claimKnown, KnownData } from "./known-database.ts";
-import { removeTree } from "./restore/new-directory.ts";
 import { stateFolderOf } from "./state-directory.ts";
+import { removeTree } from "./restore/new-directory.ts";
+import { copy, filesBelow, move } from "./testing/folders.ts";
 import { openTestNode, smallOptions } from "./testing/harness.ts";
 
 const database = { cluster: Buffer.alloc(16), nodeId: "a", clear: null };
@@ -36,26 +37,9 @@ async function read(disk: MemoryDisk, options: Partial<NodeOptions> = {}): Promi
   }
 }
 
-function filesBelow(disk: MemoryDisk, directory: string): string[] {
-  return [...disk.contents().keys()].filter((path) => path.startsWith(`${directory}/`));
-}
-
 function remove(disk: MemoryDisk, directory: string): void {
   for (const path of filesBelow(disk, directory)) disk.unlink(path);
   for (const name of disk.list(directory)) disk.removeDirectory(`${directory}/${name}`);
-}
-
-function copy(disk: MemoryDisk, from: string, to: string): void {
-  for (const path of filesBelow(disk, from)) {
-    const target = path.replace(from, to);
-    disk.makeDirectory(target.slice(0, target.lastIndexOf("/")));
-    disk.replaceFile(target, disk.readFile(path));
-  }
-}
-
-function move(disk: MemoryDisk, from: string, to: string): void {
-  copy(disk, from, to);
-  removeTree(disk, from);
 }
 
 function forget(disk: MemoryDisk, dataDir = "/data"): void {

@@ -23,7 +23,7 @@ export interface StoppedParts extends HomeParts {
   closeLogs(settings: Settings, group: number | null): Promise<readonly ClosedLog[]>;
 }
 
-const ofDirectories = ["data-dir", "state-dir", "kek", "encryption", "rebuild-sidecar"];
+const ofDirectories = ["data-dir", "state-dir", "kek", "encryption", "rebuild-sidecar", "clock"];
 
 function addFlags(command: Command, isShown: (name: string) => boolean): Command {
   command

@@ -1,5 +1,8 @@
 // Goal: only one supervisor holds an etcd directory, and it stops only if another one evicts it.
+// It runs only at its own address.
 // @module-tag virtual-time
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { systemRandom as random } from "../../platform/crypto/random.ts";
 import { systemClock as clock } from "../../platform/process/clock.ts";
@@ -8,11 +11,11 @@ import { pause } from "../../platform/testing/wait.ts";
 import { Host } from "./host.ts";
 import { type MachineRequest, machineSettings } from "./request.ts";
 
-async function hostOn(disk: MemoryDisk): Promise<Host> {
+async function hostOn(disk: MemoryDisk, options = {}): Promise<Host> {
   const context = { disk, random, clock, environment: {}, home: "/home", out() {}, err() {} };
   const request: MachineRequest = {
     command: "recover",
-    options: { announce: "127.0.0.1" },
+    options: { announce: "127.0.0.1", ...options },
     redisFlags: undefined,
     token: undefined,
     environment: {},
@@ -44,4 +47,26 @@ test("claim: an eviction stops the running supervisor, but not its successor", a
   await pause(1000);
   expect(next.signal.aborted).toBe(false);
   expect(disk.lock("/etcd/lock")).toBeNull();
+});
+
+test("address: one that reaches another machine is refused, but one behind NAT is not", {
+  tags: "real-time",
+}, async () => {
+  const announce = `127.250.${(process.pid >> 8) % 256}.${process.pid % 256}`;
+  const peerPort = 11390;
+  let forwards = false;
+  const gateway = createServer((socket) => {
+    socket.on("error", () => {});
+    if (!forwards) return void socket.end();
+    const inner = connect(peerPort, announce).on("error", () => {});
+    socket.pipe(inner).pipe(socket);
+  }).listen(0, announce);
+  onTestFinished(() => void gateway.close());
+  await once(gateway, "listening");
+  const announcePeer = `${announce}:${(gateway.address() as AddressInfo).port}`;
+  const host = await hostOn(new MemoryDisk(), { announce, announcePeer, peerPort: `${peerPort}` });
+  await host.holdPorts();
+  await expect(host.requireOwnAddress()).rejects.toThrow("MACHINE_ADDRESS_FOREIGN");
+  forwards = true;
+  await host.requireOwnAddress();
 });
