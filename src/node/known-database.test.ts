@@ -10,8 +10,8 @@ import { checkDurability } from "../platform/testing/durability.ts";
 import { type CrashVariant, MemoryDisk } from "../platform/testing/memory-disk.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import { claimKnown, KnownData } from "./known-database.ts";
-import { stateFolderOf } from "./state-directory.ts";
 import { removeTree } from "./restore/new-directory.ts";
+import { stateFolderOf } from "./state-directory.ts";
 import { copy, filesBelow, move } from "./testing/folders.ts";
 import { openTestNode, smallOptions } from "./testing/harness.ts";
 

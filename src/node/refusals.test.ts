@@ -2,8 +2,14 @@
 // a node that has stopped holds no keys.
 // Method: each case violates one condition, and expects the error of that very check.
 // @module-tag virtual-time
+
 import { expect, test, vi } from "vitest";
-import { backupDeps, backupOptions, openWithBackup } from "../backup/write/testing/rig.ts";
+import {
+  backupDeps,
+  backupOptions,
+  caughtUp,
+  openWithBackup,
+} from "../backup/write/testing/rig.ts";
 import type { LogIndex } from "../base/brand.ts";
 import { thisBuild } from "../base/feature-level.ts";
 import { TestCluster } from "../cluster/testing/nodes.ts";
@@ -17,6 +23,7 @@ import { Providers } from "../key-management/testing/providers.ts";
 import { nodePrimitives } from "../platform/crypto/node.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../platform/testing/memory-objects.ts";
+import { pause } from "../platform/testing/wait.ts";
 import { folders } from "../replica/api/data-directory.ts";
 import { LogSession } from "../replica/propose/log-session.ts";
 import { checkLogMatchesStore, checkPosition } from "./checks.ts";
@@ -99,6 +106,22 @@ test("refused: starting or attaching a copy that is older than its backup", asyn
   );
   await expect(attaching).rejects.toThrow("BACKUP_AHEAD");
 });
+
+test.for(["outdated", "running"])(
+  "refused: a copy that comes from another destination, if it is %s beside its original",
+  async (kind) => {
+    const disk = new MemoryDisk();
+    const destination = new MemoryObjects();
+    const original = await openWithBackup(disk, destination);
+    await caughtUp(original);
+    const copy = disk.fork({ kind: "kept" });
+    if (kind === "outdated") await original.run("set", "k", "v");
+    if (kind === "outdated") await original.node.close();
+    await (await openWithBackup(copy, new MemoryObjects())).node.close();
+    await pause(11_000);
+    await expect(openWithBackup(copy, destination)).rejects.toThrow("BACKUP_AHEAD");
+  },
+);
 
 test.each([
   [1, 4, "NODE_LOG_BEHIND"],

@@ -7,10 +7,8 @@
 import { equalBytes } from "../../base/bytes.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { firstGeneration } from "../../control/document.ts";
-import { describePosition, positionAt } from "../../control/positions.ts";
-import type { Progress } from "../../formats/backup/content.ts";
+import { describePosition } from "../../control/positions.ts";
 import type { TimelineName } from "../../formats/backup/names.ts";
-import { sessionIdOf } from "../../formats/codec/registration.ts";
 import { withinAnswer } from "../../platform/objects/objects.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 import { describeAuthor } from "../read/authorship.ts";
@@ -18,18 +16,10 @@ import { timelinesOf } from "../read/listing.ts";
 import { readTimelineRow } from "../timeline-row.ts";
 import { outlastsRecovery } from "./author.ts";
 import { answerMsMax, groupOf } from "./start.ts";
-import { headUnderFormerNumber } from "./timeline-match.ts";
+import { hasApplied, headUnderFormerNumber } from "./timeline-match.ts";
 import { isUnreadable, type Reader, readAuthor, readableHeads, readHead } from "./writer-epochs.ts";
 
 const unchecked = (why: string) => new StrongroomError("RECOVERY_BACKUP_UNCHECKED", why);
-
-/** True if the node has applied the last entry of a record, and therefore all earlier entries. */
-function hasApplied(replica: BackupReplica, { lastIndex, logDigest, sessions }: Progress): boolean {
-  const { machine, control } = replica;
-  if (lastIndex === machine.appliedIndex) return equalBytes(logDigest, control.logDigest);
-  const ids = sessions.map(({ salt }) => sessionIdOf(salt, control.deps.sha256));
-  return ids.some((session) => replica.contains(positionAt(lastIndex, session)));
-}
 
 /**
  * The group may have started a timeline while this node was down, so other timelines count too. The

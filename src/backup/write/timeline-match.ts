@@ -3,14 +3,18 @@
  * would continue the timeline with a different history. See docs/decisions/0107-backup.md.
  * @module
  */
+
 import type { LogIndex } from "../../base/brand.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { positionAt } from "../../control/positions.ts";
+import type { Progress } from "../../formats/backup/content.ts";
 import { entryHeaderIn } from "../../formats/codec/log-entry.ts";
+import { sessionIdOf } from "../../formats/codec/registration.ts";
 import { readFormerGroups } from "../../state/keyspace/slots/group-list.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 import { groupsAt, timelinesOf } from "../read/listing.ts";
-import { readTimelineRow } from "../timeline-row.ts";
+import { readOrigin, readTimelineRow } from "../timeline-row.ts";
 import { originalOfClone, otherWriter } from "./author.ts";
 import { type Successor, successorIn } from "./successor.ts";
 import {
@@ -117,6 +121,29 @@ async function compare(replica: BackupReplica, head: ReadRecord): Promise<Timeli
   return { kind: "continue", head };
 }
 
+/** True if the node has applied the last entry of a record, and therefore all earlier entries. */
+export function hasApplied(
+  replica: BackupReplica,
+  { lastIndex, logDigest, sessions }: Progress,
+): boolean {
+  const { machine, control } = replica;
+  if (lastIndex === machine.appliedIndex) return equalBytes(logDigest, control.logDigest);
+  const ids = sessions.map(({ salt }) => sessionIdOf(salt, control.deps.sha256));
+  return ids.some((session) => replica.contains(positionAt(lastIndex, session)));
+}
+
+/**
+ * True if this data has been away at another destination. The newest timeline here is then part of
+ * its history, and nobody has written to it in the meantime.
+ */
+async function isAsLeft(replica: BackupReplica, reader: Reader, group: number): Promise<boolean> {
+  const origin = readOrigin(replica);
+  if (origin?.kind !== "branch") return false;
+  const heads = (await readableHeads(reader, group)).map(({ content }) => content);
+  const newest = heads.sort((one, other) => one.timeMs - other.timeMs).at(-1);
+  return newest !== undefined && newest.timeMs <= origin.timeMs && hasApplied(replica, newest);
+}
+
 /** Data that has left its cluster is group 0, but its timeline keeps the former number. */
 export async function headUnderFormerNumber(reader: Reader, timeline: string) {
   for (const group of await groupsAt(reader)) {
@@ -158,7 +185,7 @@ export async function matchTimeline(replica: BackupReplica, reader: Reader, grou
     return match.kind === "continue" ? ({ kind: "begin", timeline: null } as const) : match;
   }
   const others = await otherTimelines(reader, group);
-  if (others !== null) return ahead(others);
+  if (others !== null && !(await isAsLeft(replica, reader, group))) return ahead(others);
   if (row !== "none") return lost(`${reader.objects.url} has no timeline ${row.timeline}`);
   return { kind: "begin", timeline: null } satisfies TimelineMatch;
 }
