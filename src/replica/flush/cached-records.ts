@@ -1,6 +1,9 @@
 /**
  * Saves the records of a corrupted segment that are still in the cache. A clean entry equals its
  * stored record, so writing it again changes no data, and needs no log entry.
+ *
+ * Hazard: a read does not authenticate an unencrypted record, so the cache may hold a forged value,
+ * which a flush would make authentic. Unencrypted segments are therefore left alone.
  * @module
  */
 import type { Scheduler } from "../../base/ports.ts";
@@ -27,7 +30,9 @@ export async function rewriteCached(parts: CacheParts, segment: number, signal: 
   const { node, databases, store, flusher } = parts;
   const { resident } = databases;
   const { entries } = resident;
-  if (store.segments.get(segment)?.closed === false) await store.rotate();
+  const found = store.segments.get(segment);
+  if (found === undefined || found.header.keyId === 0) return;
+  if (!found.closed) await store.rotate();
   let hasFound = false;
   for (let id = 1; id <= entries.top && !signal.aborted; id++) {
     const isClean = (entries.flags(id) & (pinned | flag.physical)) === flag.physical;
