@@ -6,6 +6,7 @@ import { caughtUp, openWithBackup } from "../backup/write/testing/rig.ts";
 import type { StrongroomError } from "../base/errors.ts";
 import { closeAll, TestCluster } from "../cluster/testing/nodes.ts";
 import { replicaOf } from "../node/restore/testing/rig.ts";
+import { settleSoleGroup } from "../node/sole-group.ts";
 import { fresh, type TestNode } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../platform/testing/memory-objects.ts";
@@ -109,7 +110,7 @@ test("exits: an erasure whose backup is gone ends with another destination", asy
   expect(JSON.parse(await certified(await open(new MemoryObjects()), id)).erasures).toEqual([id]);
 });
 
-test("exits: a certificate lists a group that was removed before it could sign", async () => {
+test.each([0, 1])("exits: a certificate lists a group that was removed (%i)", async (group) => {
   const { one, shift } = await withBackup();
   const id = await erase(one, "t:");
   await untilState(one, id, "expiring");
@@ -117,9 +118,12 @@ test("exits: a certificate lists a group that was removed before it could sign",
   const { erasures, engine } = replica;
   const row = erasures.get("erasure", id)!;
   await changeRows(replica, erasures.step("erasure", id, row, { ...row, groups: [0, 1] }));
-  await engine.slots.change([{ name: "group:1", from: "", to: `${"ab".repeat(16)} 5001 removed` }]);
+  await engine.slots.change([
+    { name: `group:${group}`, from: "", to: `${"ab".repeat(16)} 5001 removed` },
+  ]);
+  if (group === 0) await settleSoleGroup(replica);
   shift.ms += 1_800_000;
   const certificate = await certified(one, id);
   expect(JSON.parse(certificate).erasures).toEqual([id]);
-  expect(certificate).toContain("the files of group 1");
+  expect(certificate).toContain(`the files of group ${group}`);
 });

@@ -28,5 +28,10 @@ export async function settleSoleGroup(replica: Replica): Promise<void> {
 }
 
 export function addSoleGroupJob(replica: Replica): void {
+  const { cluster, engine } = replica;
+  // A single node has done this at its start, unless it was refusing writes.
+  const isSettled = () =>
+    replica.state.fault !== null || leaveGroups(new SlotState(engine.slots.rows)).length === 0;
+  if (cluster === null && isSettled()) return;
   replica.jobs.whileLeading("sole-group", { everyMs: 500 }, () => settleSoleGroup(replica));
 }

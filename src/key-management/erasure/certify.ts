@@ -10,7 +10,7 @@ import { assert } from "../../base/assert.ts";
 import { Signer } from "../../crypto/signature.ts";
 import { opaqueSince } from "../../replica/keystate/old-format.ts";
 import type { CycleRow } from "../../replica/shared/erasure-rows.ts";
-import { readGroupList } from "../../state/keyspace/slots/group-list.ts";
+import { readFormerGroups, readGroupList } from "../../state/keyspace/slots/group-list.ts";
 import { hasUnknownBackup } from "../backup-keys.ts";
 import type { OldBackups } from "./backups.ts";
 import { type Statement, signedBytes, signStatement } from "./certificate.ts";
@@ -63,6 +63,22 @@ function uncheckedOf(replica: ErasureReplica, cycle: CycleRow): string[] {
   ];
 }
 
+/** Divides the groups of an erasure. One that has been removed will never sign its statement. */
+function groupsToday(replica: ErasureReplica, groups: readonly number[]) {
+  const { rows } = replica.engine.slots;
+  const listed = readGroupList(rows);
+  const former = [...readFormerGroups(rows).values()];
+  const own = ownGroup(replica);
+  // The data has left the cluster of this erasure, in which it may have had another number.
+  if (
+    former.length > 0 &&
+    groups.some((group) => !listed.has(group) && !allGroups(replica).includes(group))
+  )
+    return { left: [own], removed: groups.filter((group) => former.includes(group)) };
+  const removed = groups.filter((group) => listed.get(group)?.removed);
+  return { left: groups.filter((group) => !removed.includes(group)), removed };
+}
+
 function factsOf(replica: ErasureReplica, cycle: CycleRow): Omit<Statement, "publicKey"> {
   const { erasures, node, backup } = replica;
   const last = erasures.get("certificate", cycle.number - 1);
@@ -74,10 +90,9 @@ function factsOf(replica: ErasureReplica, cycle: CycleRow): Omit<Statement, "pub
   const previous =
     last === null ? null : node.primitives.sha256(signedBytes(JSON.parse(last.text)));
   const covered = erasures.list("erasure").filter((one) => one.cycle === cycle.number);
-  // A group that was removed during the erasure will never sign its statement.
-  const listed = readGroupList(replica.engine.slots.rows);
-  const involved = new Set(covered.flatMap(({ groups }) => groups));
-  const removed = [...involved].filter((group) => listed.get(group)?.removed);
+  const removed = [
+    ...new Set(covered.flatMap(({ groups }) => groupsToday(replica, groups).removed)),
+  ];
   const checked = new Set(cycle.nodes.map(({ nodeId }) => nodeId));
   return {
     group: ownGroup(replica),
@@ -90,7 +105,7 @@ function factsOf(replica: ErasureReplica, cycle: CycleRow): Omit<Statement, "pub
     erasures: covered.map(({ id, requestedMs, keys, groups, slots }) => {
       // Slots that arrived later were searched by their former group, or were lost with it.
       const all = joinSlots([slots, servedSlots(replica)]);
-      const left = groups.filter((group) => !removed.includes(group));
+      const { left } = groupsToday(replica, groups);
       return { id, requested: timeOf(requestedMs), keys, groups: left, slots: all };
     }),
     retiredKeys: cycle.keys,
