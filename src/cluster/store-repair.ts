@@ -183,6 +183,11 @@ export class StoreReplacement {
     return members.toSorted((one, other) => rank(one) - rank(other));
   }
 
+  /** True if a repair has deleted the store, and its copy is incomplete. */
+  get isInterrupted(): boolean {
+    return this.isRebuilding && this.turns.state === "no-store";
+  }
+
   get mayBeginRepair(): boolean {
     return this.system.clock.monotonicMs() >= this.attempts.nextMs;
   }

@@ -217,7 +217,9 @@ export class Waiting {
     if (logMatch === "fork") return this.forked("the log has a different entry there");
     // Without a leader, retrying a failed entry on this node may be the only way forward.
     const prefersCopy = copyFrom === 1 || (copyFrom > 1 && otherLeader(log).length > 0);
-    const mayKeep = logMatch === "continues" && replacement.corruption === null;
+    // A replay would give up the turn, although the node cannot join until it reaches the leader.
+    const resumesCopy = replacement.isInterrupted && otherLeader(log).length > 0;
+    const mayKeep = logMatch === "continues" && replacement.corruption === null && !resumesCopy;
     if (mayKeep && !prefersCopy && !replacement.isRepair) return "follow";
     const { position } = replica;
     const { peers } = replica.node;

@@ -160,7 +160,7 @@ test.for([true, false])(
   },
 );
 
-test("repair: one that ends by replaying the log is reported", async () => {
+test("repair: an interrupted one replays the log only without a leader, and says so", async () => {
   const cluster = new TestCluster();
   vi.spyOn(cluster.group, "drop").mockReturnValue();
   const leader = await cluster.open("a");
@@ -171,11 +171,12 @@ test("repair: one that ends by replaying the log is reported", async () => {
   await follower.node.engine.evictAll();
   duringCopy(follower, () => {
     cluster.peers.filtered.add("a");
-    setTimeout(() => cluster.peers.filtered.clear(), 5000);
     throw lostLink;
   });
   corruptValue(cluster.disks.get("b") as MemoryDisk, 3000);
   await follower.run("get", "x");
+  await untilWaiting([follower], "NODE_NO_SENDER");
+  await leader.node.close();
   await untilEvent(follower, "store-repaired");
   expect(follower.alarms).toContain("store-repaired: the store was rebuilt from the log");
   expect(await follower.run("strlen", "x")).toBe(":3000\r\n");
