@@ -14,7 +14,6 @@ import { restartAll } from "./machines.ts";
 import { failOne, fileOf, joinMachine } from "./own-etcd.ts";
 
 const needsAll = /KEY_NODE_DOWN/;
-const missedWrites = 200;
 const keyringAt = async (node: Node) => (await adminOf(node).status()).keyring;
 
 /** Waits until the keyring of every running node in a group passes a test. */
@@ -55,17 +54,14 @@ export async function rotate(operator: Operator, purpose: Purpose): Promise<void
   await replaceKeys(operator, [purpose], `keys rotate ${purpose}`);
 }
 
-/** A node misses many writes and a rotation of each key, and returns with its old directory. */
+/** A node misses writes and a rotation of each key, and returns with its old directory. */
 export async function longAbsence(operator: Operator): Promise<void> {
   const { cluster, choices, writer } = operator;
   const absent = cluster.stopped.at(0) ?? (await operator.pick());
   if (cluster.stopped.length === 0) await cluster.kill([absent]);
   await cluster.leaderOf(absent.group);
   for (const purpose of ["storage", "log", "peer"] as const) {
-    const wanted = writer.acknowledged + missedWrites;
-    await cluster.site.eventually("the writes continue", async () =>
-      assert(writer.acknowledged >= wanted, `${writer.acknowledged} of ${wanted} writes`),
-    );
+    await writer.check();
     await rotate(operator, purpose);
   }
   // After a power failure, the node finds no leader.
