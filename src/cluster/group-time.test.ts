@@ -1,11 +1,13 @@
 // Goal: keys expire by the time that most clocks of a group support, whichever node leads.
 // Method: nodes whose wall clocks the test sets, and a lock whose remaining time it compares.
 // @module-tag virtual-time
-import { expect, onTestFinished, test } from "vitest";
+
+import { expect, onTestFinished, test, vi } from "vitest";
 import { replicaOf } from "../backup/write/testing/rig.ts";
 import type { TestNode } from "../node/testing/harness.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { pause, until } from "../platform/testing/wait.ts";
+import type { ClusterLog } from "../storage/log/cluster-log.ts";
 import { closeAll, leaderOf, TestCluster } from "./testing/nodes.ts";
 
 const hourMs = 3_600_000;
@@ -72,6 +74,15 @@ test.for([2, 3])(
     expect(cluster.nodes.map(({ alarms }) => alarms).slice(0, 2)).toEqual([[outvoted], []]);
   },
 );
+
+test("group time: a leader renews its lease once when its clock is set forward", async () => {
+  const { cluster, leader } = await started("a", "b", "c");
+  const renewals = vi.spyOn(replicaOf(leader).cluster as ClusterLog, "renewClock");
+  await pause(1000);
+  cluster.errorsMs.a = 9 * hourMs;
+  await pause(1000);
+  expect(renewals).toHaveBeenCalledOnce();
+});
 
 test("group time: what a follower has believed does not count once it leads", async () => {
   const { cluster, leader, aheadMs } = await started("a", "b", "c");

@@ -191,12 +191,17 @@ export class ClockGuard implements Clock, GroupTime {
     return timeMs;
   }
 
+  /** How far the wall clock has been set forward since the last count. */
+  private stepMs(monotonicMs: number, wallMs: number): number {
+    return wallMs - this.counted.wallMs - (monotonicMs - this.counted.monotonicMs);
+  }
+
   private mustCount(monotonicMs: number, wallMs: number, leads: boolean): boolean {
     const { counted } = this;
     const elapsedMs = monotonicMs - counted.monotonicMs;
     return (
       elapsedMs >= (this.isSettled ? countMs : urgentCountMs) ||
-      Math.abs(wallMs - counted.wallMs - elapsedMs) >= countMs ||
+      Math.abs(this.stepMs(monotonicMs, wallMs)) >= countMs ||
       leads !== counted.leads ||
       this.deps.clock.isConfirmed !== counted.isConfirmed
     );
@@ -211,6 +216,8 @@ export class ClockGuard implements Clock, GroupTime {
     this.baseMs = Math.max(this.baseMs, reachedMs);
     if (leads && !this.counted.leads) this.isSettled = false;
     if (this.isSettled || leads !== this.counted.leads) this.aloneSinceMs = null;
+    // A step forward ends the lease, so clients would be turned away until the next renewal.
+    if (leads && this.stepMs(this.baseMonotonicMs, wallMs) >= countMs) log?.renewClock(wallMs);
     const { isConfirmed } = clock;
     this.counted = { monotonicMs: this.baseMonotonicMs, wallMs, leads, isConfirmed };
     const result = countVotes(own, ballot.votes, runningMs, this.isSettled);
