@@ -42,7 +42,7 @@ export const backupErrors = {
   BACKUP_OF_RECOVERY: {
     retryable: false,
     what: "this node's backup destination shows a recovery of its group, or a drill",
-    kept: "only this node refuses to serve; its data, the log and the backup were not changed",
+    kept: "only this node refuses to serve, and its data, the log and the backup are unchanged",
     todo:
       "if it was a drill, correct --backup or the mount and start again, or start once with " +
       "--backup-new-timeline to use this destination; if it was real, stop all of the old " +
