@@ -164,8 +164,6 @@ export class StoreReplacement {
   private lastSender = "";
   private failedOpenings = 0;
   private rereadAtMs = 0;
-  /** True from the deletion of a corrupted store until there is a new one. */
-  private isRebuilding = false;
   private hadData = false;
   /** True if a log entry has needed a corrupted record of the present store. */
   private hasHalted = false;
@@ -181,6 +179,10 @@ export class StoreReplacement {
   inOrder(members: readonly Member[]): Member[] {
     const rank = ({ nodeId }: Member): number => Number(nodeId === this.lastSender);
     return members.toSorted((one, other) => rank(one) - rank(other));
+  }
+
+  private get isRebuilding(): boolean {
+    return this.system.scrubFile.record.isRebuilding;
   }
 
   /** True if a repair has deleted the store, and its copy is incomplete. */
@@ -263,8 +265,10 @@ export class StoreReplacement {
     if (!hasData) turns.state = "no-store";
     const isCopy = new ReceivedFiles(system, system.options.dataDir).sender !== "";
     // A store that has just been received holds no last good copy.
-    if (!hasData || (!isRepair && (isCopy || members.length === 0)))
-      return { members, acceptsCorruption: !isRepair };
+    if (!hasData || (!isRepair && (isCopy || members.length === 0))) {
+      const fit = await turns.fitting(members, node.identity.id);
+      return fit instanceof StrongroomError ? fit : { members: fit, acceptsCorruption: !isRepair };
+    }
     const verified = members.filter(({ nodeId }) => nodeId === this.verified);
     this.catchUpUntilMs ??= system.clock.monotonicMs() + catchUpMsMax;
     const isEarly = system.clock.monotonicMs() < this.catchUpUntilMs;
@@ -290,11 +294,11 @@ export class StoreReplacement {
   }
 
   /** Call when the store is deleted. */
-  discarded(): void {
+  async discarded(): Promise<void> {
     this.corruption = null;
     this.failedOpenings = 0;
-    this.isRebuilding ||= this.isRepair || this.hasHalted;
     this.turns.state = "no-store";
+    if (this.isRepair || this.hasHalted) await this.system.scrubFile.save({ isRebuilding: true });
   }
 
   /** Call when the node follows the log with the store that it has, which may be empty. */
@@ -322,7 +326,6 @@ export class StoreReplacement {
     const repairedMs = isRepaired ? Math.floor(clock.nowMs()) : earlierMs;
     await scrubFile.save({ ...neverScrubbed, corrupted, repairedMs });
     this.hasHalted = false;
-    this.isRebuilding = false;
     this.lastSender = "";
     this.kept();
     if (!isRepaired) return;

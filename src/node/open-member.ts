@@ -215,7 +215,7 @@ export class MemberOpening {
       cluster: node.keeper.document.cluster,
       secret: snapshotSecretOf(node),
       replacing: async (index) => {
-        this.replacement.discarded();
+        await this.replacement.discarded();
         await take(await shared.readAt(sender), index);
       },
     });

@@ -6,7 +6,7 @@ import { eventsOf, replicaOf } from "../../backup/write/testing/rig.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { corruptValue } from "../../node/testing/corruption.ts";
 import { fresh } from "../../node/testing/harness.ts";
-import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { pause, until } from "../../platform/testing/wait.ts";
 import { closeAll, inStep, TestCluster, untilWaiting } from "../testing/nodes.ts";
 import {
@@ -140,6 +140,27 @@ test("turn: a store is not deleted for a copy that would not fit", async () => {
   expect(storeOf(diskOf("b"))).toEqual(before);
   free.mockRestore();
   expect(await unreadable(nodes.b)).toBe("");
+});
+
+test("turn: a node without a store begins no copy that would not fit", async () => {
+  const { cluster, nodes, start, settle } = await filled("a");
+  await nodes.a.run("set", "large", "v".repeat(500_000));
+  await settle([nodes.a]);
+  const disk = new MemoryDisk();
+  cluster.disks.set("b", disk);
+  const free = vi.spyOn(disk, "freeBytes").mockReturnValue(400_000);
+  await untilWaiting([await start("b")], "STORE_REPAIR_SPACE");
+  free.mockRestore();
+  expect(await unreadable(nodes.b)).toBe("");
+});
+
+test("repair: it is reported although a restart has interrupted it", async () => {
+  const { cluster, nodes, start, copy } = await queued();
+  await pause(100);
+  const killed = cluster.kill(nodes.b);
+  copy.reject(lostLink);
+  await killed;
+  await untilEvent(await start("b"), "store-repaired");
 });
 
 test.for([true, false])(

@@ -11,6 +11,7 @@
  * members never wait for each other. See docs/decisions/0560-corruption-and-turns.md.
  * @module
  */
+
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { TurnQueue } from "../../base/turn-queue.ts";
 import { folders } from "../../replica/api/data-directory.ts";
@@ -18,6 +19,7 @@ import { definePeerCall } from "../../replica/api/peer-call.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
+import { receivedName } from "./files.ts";
 
 /** The time that a holder gets to restart and continue its copy. */
 const downMsMax = 60_000;
@@ -27,8 +29,8 @@ type TurnState = "idle" | "asking" | "holding" | "no-store";
 
 interface TurnRequest {
   readonly nodeId: string;
-  /** `check` fails like `take`, but grants nothing. */
-  readonly step: "check" | "take" | "return";
+  /** `check` fails like `take`, but grants nothing. `measure` only asks for the size. */
+  readonly step: "measure" | "check" | "take" | "return";
 }
 
 interface TurnContext {
@@ -47,16 +49,16 @@ const turnCall = definePeerCall(
   "store-turn",
   { idempotent: true, timeoutMs: 10_000 },
   async ({ turns, replica }: TurnContext, request: TurnRequest): Promise<number> => {
-    await turns.answer(replica, request);
-    return storeBytes(replica.node);
+    if (request.step !== "measure") await turns.answer(replica, request);
+    return bytesIn(replica.node, folders.store);
   },
 );
 
 export const turnCalls = [stateCall, turnCall];
 
-function storeBytes({ disk, options }: NodeSystem): number {
-  const store = `${options.dataDir}/${folders.store}`;
-  const sizes = disk.list(store).map((name) => disk.status(`${store}/${name}`)?.bytes ?? 0);
+function bytesIn({ disk, options }: NodeSystem, folder: string): number {
+  const path = `${options.dataDir}/${folder}`;
+  const sizes = disk.list(path).map((name) => disk.status(`${path}/${name}`)?.bytes ?? 0);
   return sizes.reduce((sum, bytes) => sum + bytes, 0);
 }
 
@@ -83,13 +85,33 @@ export class StoreTurns {
    * Asks whether this node could replace its store now.
    * @throws STORE_REPAIR_QUEUED, STORE_REPAIR_SPACE, and the errors of the call.
    */
-  async check(sender: Member, nodeId: string, step: "check" | "take" = "check"): Promise<void> {
+  async check(sender: Member, nodeId: string, step: TurnRequest["step"] = "check"): Promise<void> {
     const { peers, disk, options } = this.system;
     const bytes = await peers.atNode(sender, turnCall, { nodeId, step });
-    const lacking = bytes - storeBytes(this.system) - disk.freeBytes(options.dataDir);
+    // The received files may be links to those of the store.
+    const own = [folders.store, `${folders.snapshot}/${receivedName}`];
+    const ownBytes = Math.max(...own.map((folder) => bytesIn(this.system, folder)));
+    const lacking = bytes - ownBytes - disk.freeBytes(options.dataDir);
     if (lacking <= 0) return;
     const detail = `a copy needs ${Math.ceil(lacking / 2 ** 20)} MiB more`;
     throw new StrongroomError("STORE_REPAIR_SPACE", detail);
+  }
+
+  /**
+   * For a node that needs no turn. A copy that cannot fit would fill the disk again and again.
+   * @returns the senders whose store may fit, or STORE_REPAIR_SPACE if all are too large.
+   */
+  async fitting(senders: readonly Member[], nodeId: string): Promise<Member[] | StrongroomError> {
+    const refusals = await Promise.all(
+      senders.map((sender) =>
+        this.check(sender, nodeId, "measure").then(
+          () => null,
+          (error) => (isStrongroomError(error, "STORE_REPAIR_SPACE") ? error : noAnswer(error)),
+        ),
+      ),
+    );
+    const fit = senders.filter((_, n) => refusals[n] === null);
+    return fit.length > 0 ? fit : (refusals[0] ?? []);
   }
 
   /** Takes the turn until `end`. @throws as `check`. */

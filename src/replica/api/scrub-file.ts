@@ -21,6 +21,8 @@ interface ScrubRecord {
   readonly corrupted: readonly number[];
   /** When a corrupted store was last replaced by a copy. */
   readonly repairedMs: number;
+  /** True from the deletion of a corrupted store until there is a new one. */
+  readonly isRebuilding: boolean;
 }
 
 export const neverScrubbed: ScrubRecord = {
@@ -30,6 +32,7 @@ export const neverScrubbed: ScrubRecord = {
   last: 0,
   corrupted: [],
   repairedMs: 0,
+  isRebuilding: false,
 };
 
 const version = 1;
@@ -47,7 +50,8 @@ function decode(text: string): ScrubRecord | null {
     const numbers = [beganMs, completedMs, next, last, repairedMs, ...corrupted];
     const isValid = numbers.every((one) => Number.isSafeInteger(one) && one >= 0);
     if (rest.version !== version || !isValid || !Array.isArray(corrupted)) return null;
-    return { beganMs, completedMs, next, last, corrupted, repairedMs };
+    const isRebuilding = rest.isRebuilding === true;
+    return { beganMs, completedMs, next, last, corrupted, repairedMs, isRebuilding };
   } catch (error) {
     if (error instanceof SyntaxError || error instanceof TypeError) return null;
     throw error;
