@@ -13,7 +13,7 @@ import { withinAnswer } from "../../platform/objects/objects.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 import { describeAuthor } from "../read/authorship.ts";
 import { timelinesOf } from "../read/listing.ts";
-import { readTimelineRow } from "../timeline-row.ts";
+import { readLastWrite, readTimelineRow } from "../timeline-row.ts";
 import { outlastsRecovery } from "./author.ts";
 import { answerMsMax, groupOf } from "./start.ts";
 import { hasApplied, headUnderFormerNumber } from "./timeline-match.ts";
@@ -35,6 +35,8 @@ async function compare(replica: BackupReplica, reader: Reader, name: TimelineNam
   const isOfGroup =
     historyId === "" ? author.generation >= firstGeneration : author.historyId === historyId;
   if (isOfGroup ? author.generation < generation : !isOwn) return;
+  // A drill has the group's history id, but the group has written its own timeline since it began.
+  if (!isOwn && (author.origin?.timeMs ?? 0) < readLastWrite(replica).timeMs) return;
   const { lastIndex, timeMs } = head.content;
   const detail =
     `timeline ${name.timeline} ends with entry ${lastIndex} at ${new Date(timeMs).toISOString()}` +

@@ -231,6 +231,19 @@ test.each(drills)("drill: a running group can move to its %s destination at %s",
   expect(await moved.run("set", "k", "3")).toBe("+OK\r\n");
 });
 
+test.each(["empty", "copied", "copied and ahead"])(
+  "drill: its timeline at the %s destination is not taken for lost writes in a recovery",
+  async (kind) => {
+    const rig = await drilled(kind, "memory", "running");
+    const moved = await rig.start("c", rig.cluster, rig.ofDrill);
+    await closeAll([rig.b, rig.a]);
+    await caughtUp(await leaderOf([moved]));
+    await moved.node.close();
+    const survivor = await rig.recoverElsewhere(false, {}, rig.ofDrill.objects);
+    expect(eventsOf(survivor)).toContain("log-continued");
+  },
+);
+
 test.each(drills)("drill: a restart disproves its %s destination at %s", async (...how) => {
   const { cluster, start, ofDrill } = await drilled(how[0], how[1], "stopped");
   const restarted = await start("a");

@@ -151,9 +151,10 @@ export async function requireCurrentData(host: Host, parts: BackupCheckParts): P
   }
   if (found === null) return;
   const { historyId, generation } = found.own;
+  // The timeline of an earlier drill may have more entries.
   const [newest] = found.heads
     .filter(({ author }) => author.historyId === historyId && author.generation >= generation)
-    .sort((one, other) => other.content.lastIndex - one.content.lastIndex);
+    .sort((one, other) => other.content.timeMs - one.content.timeMs);
   if (historyId === "" || newest === undefined) return;
   const { lastIndex, timeMs } = newest.content;
   if (mayBeInEtcd(host, lastIndex)) return;
