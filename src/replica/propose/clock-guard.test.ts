@@ -142,7 +142,7 @@ test.for([
   await node.close();
 });
 
-test("clock: while the time stands still, a key is not served beyond its TTL", async () => {
+test("clock: while the time is paused, a key is not served beyond its TTL", async () => {
   const clock = new HandClock();
   const { node, run } = await openTestNode(new MemoryDisk(), {}, clock);
   await run("set", "lock", "me", "EX", "10");
@@ -152,7 +152,7 @@ test("clock: while the time stands still, a key is not served beyond its TTL", a
     expect(await run("get", "lock")).toMatch(reply);
     clock.pass(6000);
   }
-  // A clock that returns to the true time is no step, however long the time has stood still.
+  // A clock that returns to the true time is no step, however long the time has been paused.
   clock.pass(3 * hourMs);
   clock.wall += 5 * hourMs;
   expect(await run("set", "lock", "you", "NX")).toBe("+OK\r\n");

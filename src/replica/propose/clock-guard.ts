@@ -6,7 +6,7 @@
  * - The time never goes back, so only a leader remembers a jump.
  * - While writes are accepted, it never stops, because a lock with a TTL of a second would then be
  *   held until the clocks had caught up.
- * - While writes are refused because all clocks are behind, it stands still, so that the refusal
+ * - While writes are refused because all clocks are behind, it is paused, so that the refusal
  *   is shorter than the error.
  * - While a step is in doubt, the true time may be as late as `latestMs`. Reads of keys that
  *   expire in between fail, because neither the value nor nil could be taken back.
@@ -73,7 +73,7 @@ export class ClockGuard implements Clock, GroupTime {
   private isSettled = false;
   /** Why no clock backs the time, or null if one does. */
   private problem: StrongroomError | null = null;
-  /** The monotonic time since which the time stands still, or null while it runs. */
+  /** The monotonic time at which the time was paused, or null while it runs. */
   private stoppedAtMs: number | null = null;
   /** The true time may be later than the group's by this much. */
   private doubtMs = 0;

@@ -48,7 +48,7 @@ function create(time: FakeTime): { heartbeat: Heartbeat; published: () => number
   return { heartbeat, published: () => clockMs };
 }
 
-test("heartbeat: while the group's time stands still, the lease still expires", async () => {
+test("heartbeat: while the group's time is paused, the lease still expires", async () => {
   const time = new FakeTime();
   const { heartbeat, published } = create(time);
   const timeMs = time.wallMs + 7_200_000;

@@ -115,7 +115,7 @@ export class Heartbeat {
    */
   private get clockMs(): number {
     const { clock } = this.deps;
-    // The group's time has its own speed, and may even stand still.
+    // The group's time has its own speed, and may even be paused.
     if (this.time !== null) return Math.ceil(Math.max(this.time.leaderMs(), this.base.clockMs));
     const elapsedMs = clock.monotonicMs() - this.base.monotonicMs;
     const leastMs = this.base.clockMs + elapsedMs * catchUpSpeed;
@@ -167,8 +167,8 @@ export class Heartbeat {
     const key = keys.liveness(this.incarnation);
     const index = this.index?.();
     const vote = this.time?.vote() ?? { wallMs: Math.floor(wallMs) };
-    const reports = { vote, index, etcdFreeBytes: this.etcdFreeBytes };
-    const value = encodeLiveness(key, { ...self, validMs, clockMs, ...reports }, livenessKeys);
+    const record = { ...self, validMs, clockMs, vote, index, etcdFreeBytes: this.etcdFreeBytes };
+    const value = encodeLiveness(key, record, livenessKeys);
     return { sent, put: { kind: "put", key, value } };
   }
 
