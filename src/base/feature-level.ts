@@ -48,6 +48,8 @@ const featureLevels = {
   "checked-counters": 3,
   /** A node may register the last epoch under a key again, with a new salt. */
   "repeated-last-epoch": 3,
+  /** The last group of a cluster deletes its row of slots, and so accepts commands across slots. */
+  "undivided-slots": 4,
 } as const;
 
 export type Feature = keyof typeof featureLevels;
@@ -74,6 +76,7 @@ const summaries: Readonly<Record<Feature, string>> = {
   "padded-entries": "files that hide their structure",
   "checked-counters": "safe handling of exhausted counters",
   "repeated-last-epoch": "safe handling of exhausted counters",
+  "undivided-slots": "commands across slots after a cluster has shrunk to one group",
 };
 
 /** Describes the changes that a database at this level lacks. */
@@ -105,7 +108,7 @@ export interface Build {
   readonly commandLevels: ReadonlyMap<string, number>;
 }
 
-const levelMax = 3;
+const levelMax = 4;
 
 export const thisBuild: Build = {
   levelMin: 1,

@@ -8,6 +8,7 @@ import { problemsOf } from "../backup/read/restorable.ts";
 import { timelinesAt } from "../backup/read/source.ts";
 import { verifyTimeline } from "../backup/read/verify.ts";
 import { backupOf, statusOf } from "../backup/write/testing/rig.ts";
+import { thisBuild } from "../base/feature-level.ts";
 import { allSlots, parseSlots } from "../base/slots.ts";
 import { TestGroups } from "../cluster/testing/groups.ts";
 import { closeAll, leaderOf, recover } from "../cluster/testing/nodes.ts";
@@ -19,7 +20,7 @@ import { listChanges } from "../state/keyspace/slots/group-list.ts";
 import { SlotState } from "../state/keyspace/slots/state.ts";
 import { convertDirectory } from "./open.ts";
 import { atTime, BackupRig, replicaOf, shipped } from "./restore/testing/rig.ts";
-import { smallOptions, type TestNode } from "./testing/harness.ts";
+import { fresh, smallOptions, type TestNode } from "./testing/harness.ts";
 
 const isOrdinary = async ({ node, run }: TestNode): Promise<boolean> =>
   node.engine.slots.table === null &&
@@ -79,11 +80,12 @@ function convert(how: "attach" | "detach", { options, deps }: BackupRig, disk: M
   return convertDirectory(how, { ...smallOptions, ...options }, { ...offline, disk });
 }
 
-async function shrunk(survivor: number, removes = true) {
+async function shrunk(survivor: number, removes = true, initialLevel = thisBuild.initialLevel) {
   const site = new Site();
-  await site.grow();
+  const deps = { ...site.rig.deps, build: { ...thisBuild, initialLevel } };
+  await site.grow(deps);
   await replicaOf(site.nodes[0]).engine.users.configure(new Map(), "secret");
-  await site.grow();
+  await site.grow(deps);
   await site.nodes[0].run("set", "k", "before");
   await site.move(0, 1, allSlots);
   if (survivor === 0) await site.move(1, 0, allSlots);
@@ -136,6 +138,15 @@ test.each([0, 1])(
     expect(await plannedWith(rig, statusOf(node).timeline)).toHaveLength(2);
   },
 );
+
+test("one group: it writes no row that an earlier version misreads, until level 4", async () => {
+  const { node, rig } = await shrunk(1, true, 3);
+  await pause(10_000);
+  expect([await isOrdinary(node), node.node.engine.slots.rows.has("owned")]).toEqual([false, true]);
+  await node.node.keys.raiseLevel(fresh(), 4);
+  await until(() => isOrdinary(node));
+  await expectRestorable(rig, node);
+});
 
 test("one group: a group with all slots stays divided while another one exists", async () => {
   const { node, site } = await shrunk(1, false);

@@ -18,7 +18,7 @@ function dueChanges({ node, engine, control, machine, writeRefusal }: Replica): 
   // No group lists itself, so such a list is from a cluster in which the data had another number.
   const isRenumbered = cluster?.groups?.own === 0 && readGroupList(state.rows).has(0);
   if (cluster === null || cluster.machine !== undefined || isRenumbered) return leaveGroups(state);
-  return hasFeature(control.featureLevel, "standalone-identity") ? undivideSlots(state) : [];
+  return hasFeature(control.featureLevel, "undivided-slots") ? undivideSlots(state) : [];
 }
 
 /** Does nothing while the node refuses writes. */

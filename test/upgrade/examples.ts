@@ -38,7 +38,8 @@ type WithoutExample =
   | "padded-entries"
   | "erased-watch-filter"
   | "checked-counters"
-  | "repeated-last-epoch";
+  | "repeated-last-epoch"
+  | "undivided-slots";
 
 const table: Record<Exclude<Feature, WithoutExample>, Omit<Example, "feature">> = {
   "json-condition-any-match": {

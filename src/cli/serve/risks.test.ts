@@ -166,8 +166,8 @@ test("risks: an old feature level is reported with the fixes that it lacks", () 
 test("risks: visible structure is reported until the files of level 2 have been rewritten", () => {
   const visible = { name: "visible-structure", level: "serious" };
   expect(risks({}, { featureLevel: 2 })[0]).toMatchObject(visible);
-  expect(risks({}, { featureLevel: 3, oldFormatKeys: [1, 2] })).toMatchObject([visible]);
-  expect(risks({}, { featureLevel: 3 })).toEqual([]);
+  expect(risks({}, { oldFormatKeys: [1, 2] })).toMatchObject([visible]);
+  expect(risks({}, { featureLevel: 3 }).map(({ name }) => name)).toEqual(["old-feature-level"]);
 });
 
 test("risks: erased data in etcd is serious if it breaks the promise of --erase-within", () => {
