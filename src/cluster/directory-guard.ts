@@ -22,6 +22,7 @@ import {
   compareDocuments,
   encodeDocument,
   isRefusal,
+  precedesRecovery,
 } from "./document.ts";
 
 /** A document in the directory that this node must not overwrite. */
@@ -114,9 +115,21 @@ export class DirectoryGuard implements DirectoryTrust {
     return this.own?.document.groups ?? 0;
   }
 
-  async permit(copy: Buffer | null, original: Buffer | null): Promise<CopyPermit | null> {
+  async permit(
+    copy: Buffer | null,
+    original: Buffer | null,
+    runsElsewhere = false,
+  ): Promise<CopyPermit | null> {
     const { own } = this;
     if (own === null) return null;
+    // A recovery waits until the nodes that it replaces are silent. If they are running when this
+    // node first sees the directory, its data is a clone that was recovered without the directory.
+    const isNewcomer = runsElsewhere && !this.isAdmitted;
+    if (isNewcomer && precedesRecovery(claimedDocument(copy, this.root.place), own.document)) {
+      const detail = "this node has a recovered clone of a group that is running in another etcd";
+      this.conflict = new StrongroomError("DIRECTORY_CONFLICT", detail);
+      return null;
+    }
     // The home's document is authentic if this node would have written the same bytes.
     const isOwn = original?.equals(own.bytes) === true;
     const rival = copy?.equals(own.bytes) ? null : await this.rivalIn(copy, own.document);

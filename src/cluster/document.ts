@@ -68,6 +68,14 @@ export function areUnrelated(one: KeyringFileDocument, other: KeyringFileDocumen
   return !one.cluster.equals(other.cluster) || historiesDiffer(one.historyId, other.historyId);
 }
 
+/** True if `own` has been through a recovery of the same history that `other` does not know. */
+export function precedesRecovery(
+  other: KeyringFileDocument | null,
+  own: KeyringFileDocument,
+): boolean {
+  return other !== null && !areUnrelated(other, own) && other.generation < own.generation;
+}
+
 /**
  * The key that authenticates links and liveness records. Without encryption, it is the public index
  * key.

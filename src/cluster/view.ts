@@ -11,6 +11,7 @@ import type { Position } from "../control/positions.ts";
 import type { NodeStatus } from "../replica/api/api.ts";
 import { positionCall } from "../replica/api/ask-positions.ts";
 import type { Comparison, Examination } from "../replica/api/doctor-api.ts";
+import { resignCall } from "../replica/api/handover.ts";
 import type {
   ClusterMembership,
   ClusterParts,
@@ -89,6 +90,7 @@ export class MemberView implements ClusterMembership {
       peers: parts.peers,
     });
     this.peers.serve(this.groups?.directory ?? null, [directoryViewCall]);
+    this.peers.serve(this, [resignCall]);
   }
 
   /** Switches the view to this log. The node has no usable state yet. */

@@ -12,6 +12,7 @@ import {
   isOutdated,
   isRefusal,
   peekDocument,
+  precedesRecovery,
   requirePeerKey,
 } from "../cluster/document.ts";
 import { activeKey, historiesDiffer, type KeyringFileDocument } from "../control/document.ts";
@@ -27,6 +28,8 @@ interface MemberDeps extends Pick<KeySources, "keks" | "waiting"> {
   readonly root: ClusterRoot;
   readonly primitives: Primitives;
   readonly joining?: Pick<NodeSystem, "alarm">;
+  /** False once the node has started, and is only reopening its group. */
+  readonly isStarting?: () => boolean;
 }
 
 /**
@@ -50,7 +53,7 @@ export async function authenticateDocument(
  * Checks that a node with keys belongs to this group. Its keyring file is left unchanged, because
  * the group's history may differ from that of the node's store.
  * @returns the group's document, if the node accepts it.
- * @throws RECOVERY_OTHER_*, CLUSTER_DOCUMENT_REFUSED, KEK_*.
+ * @throws RECOVERY_OTHER_*, RECOVERY_NOT_IN_ETCD, CLUSTER_DOCUMENT_REFUSED, KEK_*.
  */
 export async function checkGroup(options: NodeOptions, own: KeyringFileDocument, deps: MemberDeps) {
   const shared = await sharedDocument(options, own, deps);
@@ -61,7 +64,8 @@ export async function checkGroup(options: NodeOptions, own: KeyringFileDocument,
 /**
  * Reads the group's document for a node that already has keys, and so does not depend on it.
  * @returns null if it is missing or rejected. An alarm is raised unless etcd has lost its data.
- * @throws RECOVERY_OTHER_* if the node was started in the group of another database or copy.
+ * @throws RECOVERY_OTHER_* if the node was started in the group of another database or copy;
+ *   RECOVERY_NOT_IN_ETCD.
  */
 async function sharedDocument(
   options: NodeOptions,
@@ -74,6 +78,7 @@ async function sharedDocument(
     if ((await deps.root.recovery.inspect()).closure !== null) return null;
     throw new StrongroomError("RECOVERY_OTHER_COPY");
   }
+  if (bytes !== null && deps.isStarting?.()) await refuseEarlierLog(bytes, options, own, deps);
   const known = { cluster: own.cluster.toString("hex"), floor: activeKey(own, "peer") };
   try {
     if (bytes === null) throw new StrongroomError("CLUSTER_DOCUMENT_REFUSED", "it is missing");
@@ -89,6 +94,44 @@ async function sharedDocument(
   }
 }
 
+/**
+ * Keeps data that has been through a recovery away from an open log that has not. This node would
+ * find that the log lacks its entries, and stop the group. That is right if etcd was restored, but
+ * a clone that was given the etcd of its original sees the same, so the operator has to decide.
+ * See docs/decisions/0550-copies-and-successors.md.
+ * @throws RECOVERY_NOT_IN_ETCD.
+ */
+async function refuseEarlierLog(
+  bytes: Buffer,
+  options: NodeOptions,
+  own: KeyringFileDocument,
+  deps: MemberDeps,
+): Promise<void> {
+  const { place, recovery } = deps.root;
+  if (!precedesRecovery(claimedDocument(bytes, place), own)) return;
+  if (awaitsRecovery(await recovery.inspect())) return;
+  const refusal = await refusalOf(bytes, options, deps);
+  // A clone may use different KEKs from the original.
+  if (refusal !== null && !refusal.code.startsWith("KEK_")) return;
+  throw new StrongroomError("RECOVERY_NOT_IN_ETCD", `group ${place.group} under ${place.root}`);
+}
+
+/** Why the document is not authentic, or null if it is, whatever its database and its peer key. */
+async function refusalOf(
+  bytes: Buffer,
+  options: NodeOptions,
+  deps: MemberDeps,
+): Promise<StrongroomError | null> {
+  try {
+    const anyGroup = { cluster: null, floor: 0 };
+    await authenticateDocument(bytes, anyGroup, { ...options, peerKeyMin: 0 }, deps);
+    return null;
+  } catch (error) {
+    if (!isRefusal(error)) throw error;
+    return error;
+  }
+}
+
 /** True for an authentic document of the node's database with a different history id. */
 async function isOtherCopy(
   bytes: Buffer,
@@ -99,19 +142,9 @@ async function isOtherCopy(
   const claimed = claimedDocument(bytes, deps.root.place);
   if (claimed === null || !claimed.cluster.equals(own.cluster)) return false;
   if (!historiesDiffer(claimed.historyId, own.historyId)) return false;
-  try {
-    await authenticateDocument(
-      bytes,
-      { cluster: null, floor: 0 },
-      { ...options, peerKeyMin: 0 },
-      deps,
-    );
-    return true;
-  } catch (error) {
-    if (!isRefusal(error)) throw error;
-    // A copy may use different KEKs from the original.
-    return error.code.startsWith("KEK_") && !(await isEnrolled(own, deps));
-  }
+  const refusal = await refusalOf(bytes, options, deps);
+  // A copy may use different KEKs from the original.
+  return refusal === null || (refusal.code.startsWith("KEK_") && !(await isEnrolled(own, deps)));
 }
 
 async function isEnrolled(own: KeyringFileDocument, { root }: MemberDeps): Promise<boolean> {
@@ -130,14 +163,7 @@ async function isUnrelated(
 ): Promise<boolean> {
   try {
     if (peekDocument(bytes, deps.root.place).cluster.equals(own.cluster)) return false;
-    if (!(await isEnrolled(own, deps))) return true;
-    await authenticateDocument(
-      bytes,
-      { cluster: null, floor: 0 },
-      { ...options, peerKeyMin: 0 },
-      deps,
-    );
-    return true;
+    return !(await isEnrolled(own, deps)) || (await refusalOf(bytes, options, deps)) === null;
   } catch (error) {
     if (!isRefusal(error)) throw error;
     return false;

@@ -35,6 +35,8 @@ export interface KeyMaterialDeps extends KeySources {
   readonly known?: KnownData;
   /** Set for a cluster member, which may have to wait for the founding nodes. */
   readonly joining?: NodeSystem & { readonly cluster: ClusterParts };
+  /** See `checkGroup`. */
+  readonly isStarting?: () => boolean;
   /** True if the operator says that the directory is a member's, although there is no `root`. */
   readonly expectsMember?: boolean;
   /**

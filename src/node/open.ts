@@ -193,10 +193,10 @@ class Opening {
     const { deps, kekSet } = await this.claim(given);
     const { cluster } = system;
     if (cluster === null) return this.openSingle(deps, kekSet);
-    return this.openMember(
-      { ...deps, root: cluster.root, joining: { ...system, cluster } },
-      kekSet,
-    );
+    const joining = { ...system, cluster };
+    // The etcd of a machine belongs to its data directory, so no setting can select another one.
+    const isStarting = (): boolean => !this.served && cluster.machine === undefined;
+    return this.openMember({ ...deps, root: cluster.root, joining, isStarting }, kekSet);
   }
 
   /** Opens a single node, which has its own log. */

@@ -10,7 +10,7 @@ import { EtcdStore } from "./etcd/store.ts";
 import { foreignPrefix, replaceEtcd } from "./faults.ts";
 import { restartIn } from "./homes/commands.ts";
 import type { Machine } from "./machine.ts";
-import { command, recover } from "./operator.ts";
+import { closeLogs, command, recover } from "./operator.ts";
 import { Finding } from "./world.ts";
 
 /** Virtual time in which a group must reach each goal. */
@@ -135,6 +135,11 @@ async function operate(group: Group): Promise<void> {
     if (machine.home !== group.home) await restartIn(machine, group.home);
     machine.start();
   }
+  // etcd was restored to a time before a recovery, and not closed.
+  const isRefused = (one: Machine): boolean => /RECOVERY_NOT_IN_ETCD/.test(failures.get(one) ?? "");
+  const refused = machines.filter(isRefused);
+  if (refused.length > 0 && (await closeLogs(cluster, group)))
+    for (const machine of refused) failures.delete(machine);
   const waiting = machines.filter((machine) => waitsFor(machine, "LOG_LOST"));
   if (waiting.length > 0 && mayNeedRecovery) await recoverGroup(group, cluster.world.pick(waiting));
   // etcd was restored to another history and not closed, and no node has that history.

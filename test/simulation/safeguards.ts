@@ -56,6 +56,11 @@ export const sceneSafeguards: Readonly<Record<string, { scene: string; edits: Ed
     scene: "drill-finds-directory",
     edits: [[directoryGuard, "isAdmitted = rival === null", "isAdmitted = true"]],
   },
+  /** A recovered clone does not replace a group that is running. */
+  "running-original": {
+    scene: "clone-finds-directory",
+    edits: [[directoryGuard, "runsElsewhere && !this.isAdmitted", "false"]],
+  },
   /** A recovery names the history that it replaces. */
   replaces: {
     scene: "replace-group",

@@ -12,20 +12,17 @@
  * See docs/decisions/0550-copies-and-successors.md.
  * @module
  */
-import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { StrongroomError } from "../../base/errors.ts";
 import { stopLogOf } from "../../cluster/directory-guard.ts";
 import { lineageOf } from "../../cluster/recovery/log-match.ts";
 import { withinAnswer } from "../../platform/objects/objects.ts";
 import { definePeerCall } from "../../replica/api/peer-call.ts";
-import { liveOthers } from "../../storage/log/cluster-log.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 import { describeAuthor } from "../read/authorship.ts";
 import { readTimelineRow } from "../timeline-row.ts";
+import { askOthers, orNull, requireFollowing, viewMsMax } from "./other-nodes.ts";
 import { type Successor, successorIn } from "./successor.ts";
 import { readHead } from "./writer-epochs.ts";
-
-const viewMsMax = 5000;
-const pollMs = 200;
 
 /**
  * What a node finds at its own destination. `intact`: the group's timeline, without a successor.
@@ -50,40 +47,14 @@ async function viewOf(replica: BackupReplica): Promise<TimelineView> {
   return (await backup.beginWriterEpoch().then(() => "written" as const, orNull)) ?? "intact";
 }
 
-/** The node that has the failure reports it through its own jobs. */
-function orNull(error: unknown): null {
-  if (!isStrongroomError(error)) throw error;
-  return null;
-}
-
 export const timelineViewCall = definePeerCall(
   "timeline-view",
   { idempotent: true, timeoutMs: 3 * viewMsMax },
   async (replica: BackupReplica): Promise<TimelineView> => {
-    if (replica.machine.midEntry || !replica.hasCaughtUp || replica.state.isStopping)
-      throw new StrongroomError("PEER_BEHIND", "it is not following the log");
+    requireFollowing(replica);
     return (await viewOf(replica).catch(orNull)) ?? "no-objection";
   },
 );
-
-/** Nodes that start together need a moment until they can answer each other. */
-async function viewsOfOthers({ node, cluster: log }: BackupReplica, isStarting: boolean) {
-  const { clock, peers, scheduler } = node;
-  const endMs = clock.monotonicMs() + viewMsMax;
-  const mayWait = isStarting && ((await node.cluster?.root.nodes())?.length ?? 0) > 1;
-  // A serving leader acknowledges writes for as long as it waits.
-  const options = isStarting ? {} : { timeoutMs: viewMsMax / 2 };
-  for (;;) {
-    const asked = (log === null ? [] : liveOthers(log)).map((member) =>
-      peers.atNode(member, timelineViewCall, undefined, options).catch(orNull),
-    );
-    const views = await Promise.all(asked);
-    const isComplete = views.length > 0 && !views.includes(null);
-    if (isComplete || !mayWait || clock.monotonicMs() >= endMs) return views;
-    if (node.stopping()) throw new StrongroomError("NODE_STOPPING");
-    await scheduler.delay(pollMs);
-  }
-}
 
 /**
  * @returns BACKUP_OF_RECOVERY if this node must stop; MACHINE_SUPERSEDED or BACKUP_SUPERSEDED if
@@ -99,7 +70,8 @@ export async function giveWayTo(
   if (cluster === null) return null;
   const { root } = cluster;
   if (lineageOf(await root.recovery.inspect(), replica.node) !== "same") return null;
-  const views = await viewsOfOthers(replica, when === "starting");
+  const answers = await askOthers(replica, timelineViewCall, when === "starting");
+  const views = answers.map(({ answer }) => answer);
   if (views.includes("written")) return null;
   const by = describeAuthor(author);
   if (!isAtOwnDestination || views.includes("intact"))

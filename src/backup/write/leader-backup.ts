@@ -23,6 +23,7 @@ import { type BackupContext, firstError, Scope } from "./context.ts";
 import { giveWayTo } from "./fence.ts";
 import { LogRetention } from "./log-retention.ts";
 import { Maintenance } from "./maintenance.ts";
+import { leaveBackupToHolder } from "./placement.ts";
 import { Shipper } from "./shipper.ts";
 import { probe } from "./start.ts";
 import { Timeline } from "./timeline.ts";
@@ -168,7 +169,10 @@ export class LeaderBackup {
     this.context.replica.node.alarm("backup-damaged", error, error.explain());
   }
 
-  /** @throws BACKUP_AHEAD or BACKUP_TIMELINE_LOST if it is too early to start another timeline. */
+  /**
+   * @throws BACKUP_AHEAD or BACKUP_TIMELINE_LOST if it is too early to start another timeline;
+   *   BACKUP_ELSEWHERE if another node can continue the present one.
+   */
   private async findTimeline(scope: Scope): Promise<Timeline> {
     const { replica, group, destination } = this.context;
     const { node, place } = replica;
@@ -182,6 +186,7 @@ export class LeaderBackup {
         match = lost(error.message);
       }
     const reason = match.kind === "diverged" ? match.reason : null;
+    if (reason !== null) await scope.abortable(leaveBackupToHolder(this.context));
     const isEarly = reason !== null && scope.monotonicMs - destination.leftMs < newTimelineMsMin;
     if (isEarly && !(await this.hasReturned(scope))) throw reason;
     const named = match.kind === "begin" ? match.timeline : null;

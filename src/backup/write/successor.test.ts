@@ -332,6 +332,68 @@ test("destination: the backup resumes as soon as its volume is mounted again", a
   await until(() => statusOf(a).problem.includes("BACKUP_TIMELINE_LOST"));
 });
 
+const wrongDestinations = {
+  "another address": () => at("mistyped", new Map()),
+  "an empty volume": () => new MemoryObjects(),
+  "an old copy": (objects: Map<string, Buffer>) => at("copied", new Map(objects)),
+};
+
+test.for(Object.entries(wrongDestinations))(
+  "destination: a leader with %s hands over, and the backup stays where it is",
+  async ([, make]) => {
+    const { cluster, destination, a, b, start } = await group();
+    const wrong = make(destination.objects);
+    const names = [...wrong.objects.keys()];
+    await backupOf(a).takeBase();
+    const { timeline } = statusOf(a);
+    const mistaken = await start("c", cluster, wrong);
+    cluster.group.mayLead = (id) => id === "c";
+    cluster.depose();
+    await until(() => mistaken.node.cluster?.leads === true);
+    cluster.group.mayLead = (id) => id !== "c";
+    await until(() => mistaken.alarms.join().includes("BACKUP_ELSEWHERE"));
+    const leader = await leaderOf([a, b]);
+    await leader.run("set", "k", "2");
+    await caughtUp(leader);
+    await pause(120_000);
+    expect([leader.node.cluster?.leads, statusOf(leader).timeline]).toEqual([true, timeline]);
+    expect([...wrong.objects.keys()]).toEqual(names);
+  },
+);
+
+test("destination: a wrong one does not win because its node starts first", async () => {
+  const { cluster, a, b, start } = await group();
+  const { timeline } = statusOf(a);
+  await (await start("c")).node.close();
+  await closeAll([b, a]);
+  const wrong = at("mistyped", new Map());
+  const starting = start("a", cluster, wrong);
+  await until(() => cluster.group.leader !== null);
+  cluster.group.mayLead = (id) => id !== "a";
+  await pause(3000);
+  const other = await start("b");
+  await starting;
+  await caughtUp(await leaderOf([other]));
+  expect([statusOf(other).timeline, wrong.objects.size]).toEqual([timeline, 0]);
+});
+
+test("destination: a leader resigns once a minute at most for a node that cannot lead", async () => {
+  const { cluster, start } = await group();
+  const mistaken = await start("c", cluster, at("mistyped", new Map()));
+  cluster.group.mayLead = (id) => id === "c";
+  cluster.depose();
+  await pause(150_000);
+  const handovers = mistaken.alarms.filter((alarm) => alarm.includes("takes over"));
+  expect([handovers.length, await mistaken.run("set", "k", "2")]).toEqual([3, "+OK\r\n"]);
+});
+
+test("destination: a leader keeps its role if all nodes have lost the timeline", async () => {
+  const { destination, a } = await group();
+  destination.objects.clear();
+  await until(() => eventsOf(a).includes("backup-new-timeline"));
+  expect([a.node.cluster?.leads, a.alarms.join().includes("ELSEWHERE")]).toEqual([true, false]);
+});
+
 test("retention: a short period applies only once all running nodes have it", async () => {
   const { cluster, destination, a, b, start } = await group();
   const { oldestMs } = statusOf(a);

@@ -98,6 +98,7 @@ export class BackupWriter implements GroupBackup {
       isChecked: false,
       sharesVolume: false,
       leftMs: -Infinity,
+      handedOverMs: -Infinity,
       appendedMs: -Infinity,
       timelines: 0,
       isFinal: false,

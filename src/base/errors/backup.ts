@@ -78,6 +78,14 @@ export const backupErrors = {
     kept: "the data is not affected, but no single destination will hold a complete backup",
     todo: "mount the same network directory on every machine, or give all nodes the same bucket",
   },
+  BACKUP_ELSEWHERE: {
+    retryable: true,
+    what: "the group's backup is at the destination of another node, and not at this node's",
+    kept: "the data is not affected, and this node leaves the leadership to a node with the backup",
+    todo:
+      "correct this node's --backup, or mount its volume; to move the backup, give all nodes the " +
+      "new destination",
+  },
   BACKUP_NOT_RESTORABLE: {
     retryable: true,
     what: "the timelines at the destination do not add up to a backup of the whole cluster",

@@ -215,6 +215,15 @@ export const peerErrors = {
       `${continueAlone}; empty its directory only if you have replaced its group by a restore ` +
       "on purpose",
   },
+  RECOVERY_NOT_IN_ETCD: {
+    retryable: false,
+    what: "this node's data has been through a recovery that the group in etcd does not know",
+    kept: "the group in etcd was not disturbed, and this node keeps its data",
+    todo:
+      "if the external etcd was restored from a backup, run `strongroom cluster close` at once, " +
+      "start the nodes, and run `strongroom cluster recover --nodes N`; if the data is a clone, " +
+      "or the group has moved, correct --etcd and --etcd-root instead",
+  },
   RECOVERY_GROUP_RUNNING: {
     retryable: false,
     what: "the directory shows nodes of this group that are running in another etcd",

@@ -4,7 +4,13 @@
 import { expect, onTestFinished, test } from "vitest";
 import { listTimelines } from "../../backup/read/summary.ts";
 import { eventsOf } from "../../backup/write/testing/rig.ts";
-import { closeAll, recover, TestCluster, untilWaiting } from "../../cluster/testing/nodes.ts";
+import {
+  closeAll,
+  leaderOf,
+  recover,
+  TestCluster,
+  untilWaiting,
+} from "../../cluster/testing/nodes.ts";
 import {
   erase,
   eraseNow,
@@ -185,6 +191,48 @@ test.for(Object.keys(copies))(
     expect([[...cluster.storage.nodes.keys()], live.alarms]).toEqual([["live"], []]);
   },
 );
+
+/** A raw copy of the member `live`, after a recovery in another etcd and further writes. */
+async function recoveredClone({ cluster }: Live): Promise<MemoryDisk> {
+  const elsewhere = new TestCluster();
+  const disk = (cluster.disks.get("live") as MemoryDisk).fork({ kind: "kept" });
+  elsewhere.disks.set("live", disk);
+  const rig = new BackupRig(new MemoryObjects());
+  const clone = await elsewhere.start("live", rig.options, rig.deps);
+  await recover(clone, { ignoresBackup: true });
+  await clone.node.joined;
+  for (const value of "abcdefghij") await clone.run("set", "k", value);
+  await clone.node.close();
+  return disk;
+}
+
+test.for(["running", "stopped"])(
+  "copies: a recovered clone with the etcd of its %s original stops alone",
+  async (state) => {
+    const { rig, cluster, live } = await liveCluster();
+    const other = closing(await cluster.open("other", rig.options, rig.deps));
+    const own = cluster.disks.get("live") as MemoryDisk;
+    cluster.disks.set("live", await recoveredClone({ rig, cluster, live }));
+    await closeAll(state === "running" ? [live] : [other, live]);
+    const starting = cluster.start("live", rig.options, rig.deps).then(closing);
+    await expect(starting).rejects.toThrow("RECOVERY_NOT_IN_ETCD");
+    cluster.disks.set("live", own);
+    const returned = closing(await cluster.open("live", rig.options, rig.deps));
+    const leader = await leaderOf(state === "running" ? [other, returned] : [returned]);
+    expect(await leader.run("incr", "k")).toBe(":2\r\n");
+  },
+);
+
+test("copies: data of a later recovery continues an earlier log once that is closed", async () => {
+  const { rig, cluster, live } = await liveCluster();
+  cluster.disks.set("live", await recoveredClone({ rig, cluster, live }));
+  await live.node.close();
+  await cluster.storage.connect().recovery.close();
+  const later = closing(await cluster.start("live", rig.options, rig.deps));
+  expect((await recover(later, { ignoresBackup: true })).phase).toBe("done");
+  await later.node.joined;
+  expect(await later.run("get", "k")).toBe("$1\r\nj\r\n");
+});
 
 test("copies: a restored member replaces a closed group, but only on request", async () => {
   const { rig, cluster, live } = await liveCluster();

@@ -82,7 +82,6 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
     };
     this.update();
     this.peers.serve(server, [appliedCall, ...groupCalls]);
-    this.peers.serve(this.view, [resignCall]);
   }
 
   private update(): void {

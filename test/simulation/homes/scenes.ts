@@ -179,6 +179,24 @@ const copies: Readonly<Record<string, Scene>> = {
     if (!drill.alarms.has("directory-conflict")) throw new Finding("no alarm", drill.name);
     drill.kill({ kind: "kept" });
   },
+  "clone-finds-directory": async (group) => {
+    const { cluster } = group;
+    const clone = await copyOf(group.leaders[0], false);
+    const { generation } = documentIn(cluster.etcd, "copy/1");
+    clone.forgetsDirectory = true;
+    await startIn(clone, newEtcd(group, false));
+    await need(group, "a running clone", async () => {
+      await recoverWith(clone, 1, "destroyed");
+      return leads(clone);
+    });
+    clone.forgetsDirectory = false;
+    await restartIn(clone, clone.home);
+    const isReplaced = (): boolean => documentIn(cluster.etcd, "copy/1").generation !== generation;
+    if (await cluster.world.until(isReplaced, 15_000))
+      throw new Finding("group replaced", clone.name);
+    if (!clone.alarms.has("directory-conflict")) throw new Finding("no alarm", clone.name);
+    clone.kill({ kind: "kept" });
+  },
   "replace-group": async (group, other) => {
     const { cluster } = group;
     const [leader, follower] = rolesIn(group);
