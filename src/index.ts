@@ -24,9 +24,8 @@ import { parseTime } from "./cli/backup/time.ts";
 import {
   checkBackupOptions,
   checkOpenOptions,
-  msOf,
+  nodeOptionsOf,
   parametersOf,
-  type SharedOption,
 } from "./cli/settings/library.ts";
 import { certificateOf, certificateText } from "./key-management/erasure/certificate.ts";
 import * as backups from "./library/backups.ts";
@@ -46,7 +45,7 @@ import { NodeDisk } from "./platform/disk/disk.ts";
 import { systemClock } from "./platform/process/clock.ts";
 import { memoryBytes } from "./platform/process/memory.ts";
 import { keepAliveScheduler, keepingAlive, systemScheduler } from "./platform/process/scheduler.ts";
-import type { NodeOptions, NodeStatus, RotateResult } from "./replica/api/api.ts";
+import type { NodeStatus, RotateResult } from "./replica/api/api.ts";
 import type { ErasureStatus } from "./replica/api/erasure-api.ts";
 import { ReplyError } from "./resp/values.ts";
 import { CommandError } from "./state/keyspace/errors.ts";
@@ -71,48 +70,24 @@ export type {
   Reply,
   ReplyOf,
 } from "./library/replies.ts";
+
+import type { LibrarySettings } from "./library/setting-options.ts";
+
 export type { Message, Subscription } from "./library/subscription.ts";
 export type { KeyStatus, NodeStatus, RotateResult } from "./replica/api/api.ts";
 export type { ErasureInfo, ErasureStatus } from "./replica/api/erasure-api.ts";
 export { Database, ReplyError, StrongroomError };
 
 /** Settings, with the defaults of the command line. Sizes are in bytes. */
-export interface OpenOptions extends Partial<Pick<NodeOptions, SharedOption>> {
-  /** Data directory. Only one process can use it at a time. Needed unless `temporary` is set. */
-  readonly dataDir?: string;
+export interface OpenOptions extends LibrarySettings {
   /**
    * Creates a new database in the system's temporary directory, and deletes it on `close` or when
    * the process exits. Without `kek`, its key exists only in memory. It has no audit log by
    * default.
    */
   readonly temporary?: boolean;
-  /** Limit on the data set size in bytes, in memory or on disk, as in Redis. Default: none. */
-  readonly maxmemory?: number;
-  /** The keys that are evicted at `maxmemory`, such as `allkeys-lru`. Default: `noeviction`. */
-  readonly maxmemoryPolicy?: string;
-  /** The keyspace events that subscribers get, as in Redis, such as `KEA`. Default: none. */
-  readonly notifyKeyspaceEvents?: string;
-  /** KEKs, as `file:PATH` or `env:NAME`. Any one of them can open the data. */
-  readonly kek?: string | readonly string[];
-  /** Path of the audit log. Default: `audit.jsonl` in `stateDir`. `off`: no audit log. */
-  readonly auditLog?: string;
-  /**
-   * Erase deleted data from the data directory and the backup within this time: milliseconds, or a
-   * string such as `30d`.
-   */
-  readonly eraseWithin?: number | string;
-  /** Verify the whole store this often: milliseconds, or a string such as `7d` (the default). */
-  readonly scrubInterval?: number | string;
-  /**
-   * Retention period for point-in-time recovery: milliseconds, or a string such as `7d` (the
-   * default).
-   */
-  readonly backupKeep?: string | number;
-  /**
-   * Close the database and emit `locked` if no KEK has opened its keys for this long: milliseconds,
-   * or a string such as `5m`. `open` then waits for a KEK that is disabled, denied or missing.
-   */
-  readonly lockWithoutKek?: number | string;
+  /** Encrypt and write the store in a worker thread. Tests may turn this off. Default: true. */
+  readonly worker?: boolean;
 }
 
 /** The same defaults as the server's. */
@@ -355,15 +330,7 @@ export async function open(options: OpenOptions): Promise<Strongroom> {
 }
 
 async function openPlaced(options: Placed, temporary: TemporaryPlace | null): Promise<Strongroom> {
-  const { kek = [], auditLog: _, ...others } = options;
-  const { backupKeep, eraseWithin, lockWithoutKek, scrubInterval, ...rest } = others;
-  const ms = (value?: string | number) => (value === undefined ? undefined : msOf(value));
-  const durations = {
-    backupKeepMs: ms(backupKeep),
-    eraseWithinMs: ms(eraseWithin),
-    lockWithoutKekMs: ms(lockWithoutKek),
-    scrubIntervalMs: ms(scrubInterval),
-  };
+  const { dataDir, kek = [], worker } = options;
   const { promise: locked, resolve: revoked } = Promise.withResolvers<StrongroomError>();
   const needsKek = temporary !== null && kek.length === 0 && options.encryption !== "off";
   const keks = needsKek ? temporary.keks : [kek].flat();
@@ -372,7 +339,7 @@ async function openPlaced(options: Placed, temporary: TemporaryPlace | null): Pr
   const event = { event: "node", what: "start", ...caller } as const;
   try {
     const node = await openNode(
-      { ...defaults(), ...rest, keks, ...durations },
+      { ...defaults(), ...nodeOptionsOf(options), dataDir, keks, worker },
       { audit, revoked, shutdown: refuseShutdown, ...(needsKek && { openKek: temporary.openKek }) },
     );
     const { nodeId, clusterId } = node.status();

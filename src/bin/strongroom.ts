@@ -29,7 +29,6 @@ import { startsNode } from "../cli/serve/commands.ts";
 import { type Logger, loggableFields, openLogger } from "../cli/serve/logger.ts";
 import type { ServedNode, StartHooks } from "../cli/serve/serve.ts";
 import { StopRequest } from "../cli/serve/stop.ts";
-import { bucketOptionsOf } from "../cli/settings/bucket.ts";
 import type { Settings } from "../cli/settings/resolve.ts";
 import { lockForReading } from "../cli/verify/lock.ts";
 import type { StrongroomNode } from "../node/open.ts";
@@ -44,6 +43,7 @@ import { memoryBytes } from "../platform/process/memory.ts";
 import { isService, notifyReady } from "../platform/process/systemd.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import type { PeerConnections } from "../servers/peers/network.ts";
+import { settingOptionsOf } from "../settings/options.ts";
 
 // Every small Buffer keeps its whole backing pool alive. With the default pool of 64 KiB,
 // long-lived names and MACs of a few dozen bytes retained 30 MiB after an hour.
@@ -105,57 +105,17 @@ function alarmOf(logger: Logger): AlarmListener {
 }
 
 function nodeOptions(settings: Settings): NodeOptions {
-  const nodeId = settings["node-id"];
-  const segmentBytes = settings["segment-bytes"];
-  const logFileBytes = settings["log-file-bytes"];
   return {
+    ...settingOptionsOf((name) => settings[name]),
     dataDir: settings["data-dir"],
-    stateDir: settings["state-dir"],
-    isDisposable: isDisposable(context, settings["data-dir"]),
-    clientPorts: [settings.port, settings["tls-port"]].filter((port) => port > 0),
-    keks: settings.kek,
     encryption: settings.encryption,
     cacheBytes: settings["cache-bytes"],
-    indexBytesMax: settings["index-bytes-max"],
-    cacheWarmup: settings["cache-warmup"],
-    redisReplicas: settings["redis-replicas"],
-    redisReplicasJson: settings["redis-replicas-json"],
-    compress: settings.compress,
-    appendfsync: settings.appendfsync,
     valueBytesMax: settings["value-bytes-max"],
-    workBudget: settings["work-budget"],
-    busyReplyThreshold: settings["busy-reply-threshold"],
-    searchBytesMax: settings["search-bytes-max"],
-    searchTimeout: settings["search-timeout"],
-    searchIndexing: settings["search-indexing"],
-    searchTimeoutMax: settings["search-timeout-max"],
-    searchDefaultDialect: settings["search-default-dialect"],
-    clock: settings.clock,
-    rotateAfter: settings["rotate-after"],
-    rotateOnStartup: settings["rotate-on-startup"],
-    eraseWithinMs: settings["erase-within"],
-    lockWithoutKekMs: settings["lock-without-kek"],
-    scrubIntervalMs: settings["scrub-interval"],
-    flushBytes: settings["flush-bytes"],
-    flushIntervalMs: settings["flush-interval-ms"],
-    skipEntry: settings["skip-entry"],
-    rebuildSidecar: settings["rebuild-sidecar"],
-    clusterId: settings["cluster-id"],
-    peerKeyMin: settings["peer-key-min"],
-    keepsLeader: settings["keep-leader"],
-    founders: settings.founders,
+    compress: settings.compress,
+    keks: settings.kek,
     clusterEnabled: settings["cluster-enabled"] && settings["cluster-enabled"] === "yes",
-    backup: settings.backup,
-    ...bucketOptionsOf(settings),
-    backupAppendOnly: settings["backup-append-only"],
-    backupKeepMs: settings["backup-keep"],
-    backupHold: settings["backup-hold"],
-    backupNewTimeline: settings["backup-new-timeline"],
-    backupRequired: settings["backup-required"],
-    recoveryWaitMs: settings["recovery-wait-ms"],
-    ...(nodeId === undefined ? {} : { nodeId }),
-    ...(segmentBytes === undefined ? {} : { segmentBytes }),
-    ...(logFileBytes === undefined ? {} : { logFileBytes }),
+    isDisposable: isDisposable(context, settings["data-dir"]),
+    clientPorts: [settings.port, settings["tls-port"]].filter((port) => port > 0),
   };
 }
 

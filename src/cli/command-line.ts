@@ -5,12 +5,12 @@
  * @module
  */
 import { isService } from "../platform/process/systemd.ts";
+import type { Setting } from "../settings/spec.ts";
+import { findSetting } from "../settings/table.ts";
 import type { Options } from "./admin/target.ts";
 import type { CliContext } from "./context.ts";
 import { givenFlags } from "./flags.ts";
 import { type FileEntry, textOf } from "./settings/file.ts";
-import type { Setting } from "./settings/spec.ts";
-import { findSetting } from "./settings/table.ts";
 
 interface Origin {
   readonly options: Options;

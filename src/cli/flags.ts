@@ -3,12 +3,11 @@
  * @module
  */
 import { type Command, Option } from "commander";
-import { formatDuration } from "../base/duration.ts";
-import { bySection } from "./settings/sections.ts";
-import { environmentName, type Setting } from "./settings/spec.ts";
-import { settingNames, settingTable } from "./settings/table.ts";
+import { camelCase, environmentName, type Setting } from "../settings/spec.ts";
+import { settingNames, settingSections } from "../settings/table.ts";
+import { defaultText } from "../settings/text.ts";
 
-const sections = bySection(settingNames);
+export const basicsHeading = "Basics:";
 
 function argumentOf(row: Setting): string {
   switch (row.kind) {
@@ -28,18 +27,10 @@ function argumentOf(row: Setting): string {
   }
 }
 
-function defaultOf(row: Setting): string {
-  if (row.defaultText !== undefined) return row.defaultText;
-  if (row.kind === "list") return row.default.length === 0 ? "" : row.default.join(",");
-  if (row.kind === "duration" && row.default !== undefined) return formatDuration(row.default);
-  if (row.kind === "switch") return row.default ? "on" : "off";
-  return row.default === undefined ? "" : String(row.default);
-}
-
 function describe(row: Setting): string {
   const notes = [
     ...(row.kind === "list" ? ["repeatable"] : []),
-    ...(defaultOf(row) === "" ? [] : [`default ${defaultOf(row)}`]),
+    ...(defaultText(row) === "" ? [] : [`default ${defaultText(row)}`]),
   ];
   return notes.length === 0 ? row.help : `${row.help} (${notes.join(", ")})`;
 }
@@ -60,13 +51,12 @@ export function addSettingFlags(
 ): void {
   // A short list needs no headings.
   const hasSections = settingNames.every(isShown);
-  for (const [heading, names] of sections)
-    for (const name of names) {
-      const row: Setting = settingTable[name];
+  for (const [heading, rows] of Object.entries(settingSections))
+    for (const [name, row] of Object.entries<Setting>(rows)) {
       const option = new Option(`--${name}${argumentOf(row)}`, describe(row));
       if (row.kind === "list") option.argParser(collect);
       if (row.hidden === true || !isShown(name)) option.hideHelp();
-      if (hasSections) option.helpGroup(heading);
+      if (hasSections) option.helpGroup(`${heading}:`);
       command.addOption(option);
     }
 }
@@ -75,8 +65,7 @@ export function addSettingFlags(
 export function givenFlags(options: Record<string, unknown>): Record<string, string | string[]> {
   const given: Record<string, string | string[]> = {};
   for (const name of settingNames) {
-    const attribute = name.replace(/-([a-z])/g, (_match, letter: string) => letter.toUpperCase());
-    const value = options[attribute];
+    const value = options[camelCase(name)];
     if (value === true) given[name] = "on";
     else if (typeof value === "string" || Array.isArray(value)) given[name] = value;
   }

@@ -7,8 +7,10 @@ import type { BackupStatus } from "../replica/api/backup-api.ts";
 import type { MachineReport } from "../servers/admin/client.ts";
 import { failoverVerdict } from "../servers/admin/doctor/machines.ts";
 import { renderTime } from "./admin/print.ts";
-import { everysecText } from "./settings/table.ts";
 import { renderBytes, renderTable } from "./table.ts";
+
+/** Also shown in the banner of `serve`. */
+export const everysecText = "appendfsync everysec: A CRASH LOSES up to a second of writes";
 
 function backupFacts(backup: BackupStatus): string[][] {
   const { destination, timeline, state, lagMs, oldestMs, newestMs, baseBytesLeft } = backup;

@@ -5,7 +5,7 @@
  */
 import type { Command } from "commander";
 import { editDistance } from "../base/edit-distance.ts";
-import { findSetting } from "./settings/table.ts";
+import { findSetting } from "../settings/table.ts";
 
 const synonyms: Readonly<Record<string, readonly string[]>> = {
   serve: ["start", "run", "server", "up", "init", "redis-server", "valkey-server"],

@@ -330,7 +330,7 @@ export class Membership implements ClusterRole {
   private async spreadLeaders(): Promise<void> {
     const { node, machine } = this.replica;
     const groups = node.cluster?.groups;
-    if (groups === undefined || node.options.keepsLeader === true) return;
+    if (groups === undefined || node.options.keepLeader === true) return;
     const to = this.spread.successor(groups.all, groups.own, node.clock.monotonicMs());
     if (to === null || !this.leadership.serves || this.slotMigrations?.isBusy === true) return;
     const appliedMin = machine.appliedIndex - behindEntriesMax;

@@ -25,6 +25,7 @@ import { openObjectStore } from "../platform/objects/open.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { keepAliveScheduler, keepingAlive } from "../platform/process/scheduler.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
+import type { LibrarySettings } from "./setting-options.ts";
 
 /** The same as the option of `open`. */
 export interface BackupOptions {
@@ -60,7 +61,7 @@ export interface VerifyOptions extends TimelineOptions {
 
 export interface RestoreOptions
   extends TimelineOptions,
-    Partial<Pick<NodeOptions, "stateDir" | "cacheBytes" | "compress">> {
+    Pick<LibrarySettings, "stateDir" | "cacheBytes" | "compress"> {
   /** The directory must be new or empty. */
   readonly dataDir: string;
   /**

@@ -5,7 +5,6 @@
  * @module
  */
 
-import { keepMsDefault } from "../backup/write/retention.ts";
 import {
   requireNoTimeline,
   requireOutsideData,
@@ -33,6 +32,7 @@ import { type GroupPlace, holdsData, keyringGroup } from "../replica/api/data-di
 import type { NodeSystem } from "../replica/node-context.ts";
 import type { Replica } from "../replica/replica.ts";
 import { resumeAtStore } from "../replica/resume.ts";
+import { settingOf } from "../settings/options.ts";
 import {
   type Close,
   checkLogMatchesStore,
@@ -137,7 +137,7 @@ class Opening {
 
   private deadlineError(storeBytes: number): StrongroomError | null {
     const { options, destination } = this.system;
-    const keepMs = destination === null ? 0 : (options.backupKeepMs ?? keepMsDefault);
+    const keepMs = destination === null ? 0 : settingOf(options, "backup-keep");
     return deadlineError(options, keepMs, storeBytes);
   }
 

@@ -21,6 +21,7 @@ import type {
   RedisSyncRequest,
 } from "../replica/api/redis-replicas-api.ts";
 import type { Replica } from "../replica/replica.ts";
+import { settingOf } from "../settings/options.ts";
 import { SlotState } from "../state/keyspace/slots/state.ts";
 import { failureOf, interrupted } from "./errors.ts";
 import { type Abilities, Link } from "./link.ts";
@@ -87,7 +88,7 @@ export class RedisReplicaService implements RedisReplicas {
 
   constructor(replica: Replica) {
     this.replica = replica;
-    this.mode = replica.node.options.redisReplicas ?? "off";
+    this.mode = settingOf(replica.node.options, "redis-replicas");
     if (this.mode === "off") return;
     const isDue = (): boolean => this.links.size > 0 || this.recording !== null;
     replica.jobs.whileServing("redis-replicas", { isDue }, async () => this.tick());

@@ -13,6 +13,7 @@ import type { StrongroomError } from "../base/errors.ts";
 import type { Job } from "../base/job.ts";
 import { exponentialBackoff } from "../base/retry.ts";
 import { isSystemError } from "../platform/disk/path-errors.ts";
+import { settingOf } from "../settings/options.ts";
 import { type ClusterLog, liveOthers } from "../storage/log/cluster-log.ts";
 import type { Segment } from "../storage/store/segments/state/store-state.ts";
 import {
@@ -25,7 +26,6 @@ import { type CacheParts, rewriteCached } from "./flush/cached-records.ts";
 import type { ReplicaJobs } from "./jobs.ts";
 import type { NodeContext, NodeSystem } from "./node-context.ts";
 
-const intervalMsDefault = 7 * 86_400_000;
 /** A store that was never scrubbed waits this long, so that the start has the disk to itself. */
 const firstPassMs = 60_000;
 const bytesPerMsMin = (4 << 20) / 1000;
@@ -119,7 +119,7 @@ export class Scrubber {
   constructor(parts: ScrubberParts) {
     const { node, store, jobs } = parts;
     this.parts = parts;
-    this.intervalMs = node.options.scrubIntervalMs ?? intervalMsDefault;
+    this.intervalMs = settingOf(node.options, "scrub-interval");
     const waitMs = store.segments.size === 0 ? Number.POSITIVE_INFINITY : firstPassMs;
     this.firstPassAtMs = node.clock.monotonicMs() + Math.min(waitMs, this.intervalMs);
     for (const number of node.scrubFile.record.corrupted) store.suspects.add(number);

@@ -4,6 +4,10 @@
  */
 import { StrongroomError } from "../base/errors.ts";
 import { cacheProblem, indexProblem, searchBytesFor } from "../base/memory-budget.ts";
+import { isNodeSetting, settingOf } from "../settings/options.ts";
+import { atStart } from "../settings/spec.ts";
+import { settingsWith, settingTable } from "../settings/table.ts";
+import { configText } from "../settings/text.ts";
 import { budgetMax } from "../state/keyspace/budget.ts";
 import { MemoryLimits } from "../state/keyspace/memory-limits.ts";
 import type { NodeOptions } from "./api/api.ts";
@@ -11,13 +15,11 @@ import type { EngineSettings } from "./api/engine-api.ts";
 import type { FlushLimits } from "./flush/flusher.ts";
 import type { NodeClock } from "./propose/node-clock.ts";
 
-const cacheBytesMin = 4 << 20;
-const indexBytesMin = 1 << 20;
+const cacheBytesMin = settingTable["cache-bytes"].min;
+const indexBytesMin = settingTable["index-bytes-max"].min;
+const budgetMin = settingTable["work-budget"].min;
 /** Keeps the overhead of headers and commits small, and saves memory. */
-const flushBytesDefault = 16 << 20;
-const flushIntervalMsDefault = 2000;
-const budgetMin = 100_000;
-const readMsDefault = 5000;
+const flushBytesDefault = settingTable["flush-bytes"].default;
 
 /** The search parameters: the property that holds each one, and its range. */
 const searchParameters = {
@@ -32,23 +34,16 @@ const isSearchParameter = (name: string): name is keyof typeof searchParameters 
 
 /** @param segmentBytes - A run larger than a segment gets a segment of its own size. */
 export function flushLimitsOf(options: NodeOptions, segmentBytes: number): FlushLimits {
-  const { flushBytes, flushIntervalMs, pinnedBytes } = options;
+  const { flushBytes, pinnedBytes } = options;
   return {
     flushBytes: flushBytes ?? Math.min(flushBytesDefault, segmentBytes),
-    flushIntervalMs: flushIntervalMs ?? flushIntervalMsDefault,
+    flushIntervalMs: settingOf(options, "flush-interval-ms"),
     ...(pinnedBytes === undefined ? {} : { pinnedBytes }),
   };
 }
 
 export class NodeSettings implements EngineSettings {
-  readonly names = [
-    "busy-reply-threshold",
-    "cache-bytes",
-    "clock",
-    "index-bytes-max",
-    ...Object.keys(searchParameters),
-    "work-budget",
-  ];
+  readonly names: readonly string[] = settingsWith("configGet").sort();
   cacheBytes: number;
   /** 0 if the limit follows from the memory. */
   indexBytesMax: number;
@@ -65,9 +60,11 @@ export class NodeSettings implements EngineSettings {
   searchTimeoutMsMax: number;
 
   readonly memoryBytes: number;
+  private readonly options: NodeOptions;
 
   /** @param memoryBytes - Memory of the machine or container. @throws CONFIG_INVALID. */
   constructor(options: NodeOptions, memoryBytes: number, clock: NodeClock) {
+    this.options = options;
     this.memoryBytes = memoryBytes;
     this.cacheBytes = options.cacheBytes;
     this.indexBytesMax = options.indexBytesMax ?? 0;
@@ -76,13 +73,13 @@ export class NodeSettings implements EngineSettings {
       throw new StrongroomError("CONFIG_INVALID", `index-bytes-max is too large: ${problem}`);
     this.clock = clock;
     if (options.clock === "trusted") clock.confirm();
-    this.workBudget = options.workBudget ?? budgetMax;
-    this.readMsMax = options.busyReplyThreshold ?? readMsDefault;
+    this.workBudget = settingOf(options, "work-budget");
+    this.readMsMax = settingOf(options, "busy-reply-threshold");
     this.memory = new MemoryLimits(options.valueBytesMax);
     this.searchBytesMax = options.searchBytesMax ?? searchBytesFor(memoryBytes);
-    this.searchDialect = options.searchDefaultDialect ?? 1;
-    this.searchTimeoutMs = options.searchTimeout ?? 500;
-    this.searchTimeoutMsMax = options.searchTimeoutMax ?? 1000;
+    this.searchDialect = settingOf(options, "search-default-dialect");
+    this.searchTimeoutMs = settingOf(options, "search-timeout");
+    this.searchTimeoutMsMax = settingOf(options, "search-timeout-max");
   }
 
   get(name: string): string | null {
@@ -92,7 +89,9 @@ export class NodeSettings implements EngineSettings {
     if (name === "busy-reply-threshold") return String(this.readMsMax);
     if (isSearchParameter(name)) return String(this[searchParameters[name].property]);
     // `trusted` is an action, after which the clock is guarded as before.
-    return name === "clock" ? "guarded" : null;
+    if (name === "clock") return "guarded";
+    if (!isNodeSetting(name)) return null;
+    return configText(settingTable[name], settingOf(this.options, name));
   }
 
   set(name: string, value: string): string | null {
@@ -101,7 +100,7 @@ export class NodeSettings implements EngineSettings {
     if (name === "work-budget") return this.setBudget(value);
     if (name === "busy-reply-threshold") return this.setReadLimit(value);
     if (isSearchParameter(name)) return this.setSearch(name, value);
-    if (name !== "cache-bytes") return "Unknown option";
+    if (name !== "cache-bytes") return isNodeSetting(name) ? atStart : "Unknown option";
     if (!/^\d{1,15}$/.test(value) || Number(value) < cacheBytesMin)
       return `argument must be a number of bytes, at least ${cacheBytesMin}`;
     const problem = cacheProblem(Number(value), this.memoryBytes);

@@ -15,6 +15,7 @@ const orders: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["crypto"],
     ["formats"],
     ["state", "storage", "control"],
+    ["settings"],
     ["replica", "import"],
     ["key-management"],
     ["cluster"],

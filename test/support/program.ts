@@ -7,8 +7,8 @@
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { type NodeDirectories, whyNotReady } from "../../scripts/cluster/ready.ts";
-import { clusterSettings } from "../../src/cli/settings/cluster-table.ts";
 import { pause, until } from "../../src/platform/testing/wait.ts";
+import { settingTable } from "../../src/settings/table.ts";
 import { Process, type ProcessOptions } from "./process.ts";
 
 const scripts = join(import.meta.dirname, "../../scripts");
@@ -23,7 +23,7 @@ if (!program.endsWith(".js")) throw new Error("the program could not be bundled"
  * stalls a node or etcd for longer than the default, which would cause a failover.
  */
 export const failureTimeout = "10s";
-export const defaultFailureTimeout = `${clusterSettings["failure-timeout"].default / 1000}s`;
+export const defaultFailureTimeout = `${settingTable["failure-timeout"].default / 1000}s`;
 
 export interface ProgramOptions extends ProcessOptions {
   /** A command that runs the program, such as `unshare …`. */

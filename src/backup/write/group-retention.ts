@@ -7,13 +7,13 @@
 import { isStrongroomError } from "../../base/errors.ts";
 import { definePeerCall } from "../../replica/api/peer-call.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
-import { keepMsDefault } from "./retention.ts";
+import { settingOf } from "../../settings/options.ts";
 
 export const keepCall = definePeerCall(
   "backup-keep",
   { idempotent: true, timeoutMs: 1000 },
   async ({ node }: { readonly node: NodeSystem }): Promise<number> =>
-    node.destination === null ? 0 : (node.options.backupKeepMs ?? keepMsDefault),
+    node.destination === null ? 0 : settingOf(node.options, "backup-keep"),
 );
 
 /** A node that does not answer is omitted, because it must not fill the destination. */

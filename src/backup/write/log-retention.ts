@@ -7,10 +7,10 @@
  */
 import type { LogIndex } from "../../base/brand.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { settingOf } from "../../settings/options.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 import type { Capture } from "./capture.ts";
 
-const retentionBytesDefault = 2 ** 30;
 /** A backup that lags by no more than this is healthy, because the in-memory copies cover it. */
 const workingLagMsMax = 2000;
 /** The backup gives way before the leader leaves slow nodes behind. */
@@ -41,7 +41,7 @@ export class LogRetention {
     const { node, cluster, log } = replica;
     this.replica = replica;
     this.capture = capture;
-    this.bytesMax = node.options.backupHold ?? retentionBytesDefault;
+    this.bytesMax = settingOf(node.options, "backup-hold");
     const { atMs, loggedBytes } = this.mark();
     // The whole log may date from an outage of the destination.
     this.shippedTo = { atMs, loggedBytes: loggedBytes - (cluster === null ? log.bytes : 0) };

@@ -4,7 +4,6 @@
  */
 import type { BasePlace, Gap } from "../../formats/backup/content.ts";
 
-export const keepMsDefault = 7 * 86_400_000;
 /** The approximate maximum amount of log that a restore replays. */
 const replayBytesMax = 2 ** 30;
 /** The backup's own entries, and entries that only record the time, stay below this size. */

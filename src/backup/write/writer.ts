@@ -35,6 +35,7 @@ import type { ObjectStore } from "../../platform/objects/objects.ts";
 import type { BackupStatus, GroupBackup, Leftovers } from "../../replica/api/backup-api.ts";
 import type { ProofCount, Pruned } from "../../replica/api/key-api.ts";
 import { whileLogResponds } from "../../replica/propose/while-log-responds.ts";
+import { settingOf } from "../../settings/options.ts";
 import { readFormerGroups, readGroupList } from "../../state/keyspace/slots/group-list.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 import { lastDrillMs } from "../drills.ts";
@@ -47,7 +48,6 @@ import { addBackupJobs } from "./jobs.ts";
 import { LeaderBackup } from "./leader-backup.ts";
 import { addPlanCheck } from "./plan-check.ts";
 import { readBack } from "./read-back.ts";
-import { keepMsDefault } from "./retention.ts";
 import { addSharingCheck } from "./sharing.ts";
 import { groupOf } from "./start.ts";
 import { wallTimeOf } from "./wall-time.ts";
@@ -108,7 +108,7 @@ export class BackupWriter implements GroupBackup {
       space.usage.freeBytes < freeReservesMin * space.usage.reserveBytes;
     this.replica = replica;
     this.erasures = erasures;
-    this.keepMs = node.options.backupKeepMs ?? keepMsDefault;
+    this.keepMs = settingOf(node.options, "backup-keep");
     this.context = {
       replica,
       objects,

@@ -7,9 +7,9 @@
 import type { Command } from "commander";
 import { whereUsable } from "../../platform/disk/path-errors.ts";
 import { runningDataDirs } from "../../servers/admin/find.ts";
+import { settingTable } from "../../settings/table.ts";
 import type { CliContext } from "../context.ts";
 import { settingsOf } from "../settings/read.ts";
-import { settingTable } from "../settings/table.ts";
 
 /** The last words of these commands, so `status` includes `keys status`. */
 const findingCommands = ["status", "health", "console", "doctor", "cli"];

@@ -8,9 +8,9 @@ import type { Command } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
 import type { AdminClient } from "../../servers/admin/client.ts";
 import { type AdminTarget, findNode } from "../../servers/admin/find.ts";
+import { settingTable } from "../../settings/table.ts";
 import type { CliContext } from "../context.ts";
 import { settingsOf } from "../settings/read.ts";
-import { settingTable } from "../settings/table.ts";
 
 export type Options = Readonly<Record<string, unknown>>;
 

@@ -57,7 +57,7 @@ test("hints: an unfinished recovery is repeated with the flags that it has neede
 test("hints: a newer backup can be restored or discarded", () => {
   expect(commandsIn("RECOVERY_BACKUP_AHEAD", machine({ options: { dataDir: "rooms" } }))).toEqual([
     "backup restore --data-dir rooms",
-    "cluster init --peer-port 1 --announce c --data-dir rooms",
+    "cluster init --announce c --peer-port 1 --data-dir rooms",
     "cluster recover --lost a:1,b:1 --yes --ignore-backup --data-dir rooms",
   ]);
 });

@@ -9,7 +9,7 @@ import { parseError } from "../../base/errors.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
 import type { CliContext } from "../context.ts";
 import { hasPassword, type Settings } from "../settings/resolve.ts";
-import { everysecText } from "../settings/table.ts";
+import { everysecText } from "../status.ts";
 
 export interface BannerFacts {
   readonly version: string;

@@ -4,9 +4,9 @@
  * @module
  */
 
+import type { Setting } from "../../settings/spec.ts";
+import { type SettingName, settingNames, settingTable } from "../../settings/table.ts";
 import type { Settings } from "../settings/resolve.ts";
-import type { Setting } from "../settings/spec.ts";
-import { type SettingName, settingNames, settingTable } from "../settings/table.ts";
 import { type Logger, loggableFields } from "./logger.ts";
 
 type Commit = () => void;

@@ -6,9 +6,9 @@
  */
 import { editDistance } from "../../base/edit-distance.ts";
 import { splitSpec } from "../../crypto/kek/spec.ts";
+import { environmentName } from "../../settings/spec.ts";
+import { findSetting, settingNames } from "../../settings/table.ts";
 import { invalid } from "./parse.ts";
-import { environmentName } from "./spec.ts";
-import { findSetting, settingNames } from "./table.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 

@@ -1,5 +1,5 @@
 /**
- * Validates the options of the library's `open` with the same rules as the settings of `serve`.
+ * Validates the options of the library's `open` against the table of settings, and converts them.
  * Hazard: a JavaScript program can pass anything, and a node with an invalid size would halt later.
  * @module
  */
@@ -8,87 +8,38 @@ import { StrongroomError } from "../../base/errors.ts";
 import { cacheProblem } from "../../base/memory-budget.ts";
 import { isKekSpec, kekForms } from "../../crypto/kek/spec.ts";
 import { effective } from "../../servers/redis/config/parameters.ts";
-import type { Setting } from "./spec.ts";
-import { settingTable } from "./table.ts";
-
-/** The settings that apply to an embedded node. The options have the same names in camel case. */
-const shared = [
-  "audit-log",
-  "backup",
-  "backup-addressing",
-  "backup-append-only",
-  "backup-endpoint",
-  "backup-hold",
-  "backup-keep",
-  "backup-new-timeline",
-  "backup-required",
-  "backup-sse",
-  "backup-sse-key",
-  "busy-reply-threshold",
-  "cache-bytes",
-  "cache-warmup",
-  "clock",
-  "cluster-id",
-  "compress",
-  "data-dir",
-  "encryption",
-  "erase-within",
-  "flush-bytes",
-  "flush-interval-ms",
-  "index-bytes-max",
-  "kek",
-  "lock-without-kek",
-  "log-file-bytes",
-  "node-id",
-  "rebuild-sidecar",
-  "rotate-after",
-  "rotate-on-startup",
-  "scrub-interval",
-  "search-bytes-max",
-  "search-default-dialect",
-  "search-timeout",
-  "search-timeout-max",
-  "search-indexing",
-  "segment-bytes",
-  "skip-entry",
-  "state-dir",
-  "value-bytes-max",
-  "work-budget",
-] as const satisfies readonly (keyof typeof settingTable)[];
-
-/** The settings that become CONFIG parameters. */
-const parameters = ["maxmemory", "maxmemory-policy", "notify-keyspace-events"] as const;
-
-type CamelCase<Name> = Name extends `${infer First}-${infer Rest}`
-  ? `${First}${Capitalize<CamelCase<Rest>>}`
-  : Name;
-
-/** The options of `open` that take milliseconds, or a string such as `5m`. */
-type DurationOption = "backupKeep" | "eraseWithin" | "lockWithoutKek" | "scrubInterval";
-
-/** The options of `open` that are passed to the node unchanged. */
-export type SharedOption =
-  | Exclude<CamelCase<(typeof shared)[number]>, "auditLog" | "dataDir" | "kek" | DurationOption>
-  | "worker";
-
-const camelCase = (name: string): string => name.replace(/-(.)/g, (_, c) => c.toUpperCase());
+import { type GivenOptions, isNodeSetting, settingOptionsOf } from "../../settings/options.ts";
+import { camelCase, type Setting } from "../../settings/spec.ts";
+import { type SettingName, settingsWith, settingTable } from "../../settings/table.ts";
 
 const known = new Map<string, Setting>([
-  ...[...shared, ...parameters].map((name) => [camelCase(name), settingTable[name]] as const),
+  ...settingsWith("library").map((name) => [camelCase(name), settingTable[name]] as const),
   ["temporary", { kind: "switch", default: false, help: "" }],
   ["worker", { kind: "switch", default: true, help: "" }],
 ]);
 
-/** The options of `open` that are CONFIG parameters. */
-export function parametersOf(options: object): [name: string, value: string][] {
-  return parameters.flatMap((name): [string, string][] => {
-    const value = (options as Record<string, unknown>)[camelCase(name)];
-    return value === undefined ? [] : [[name, String(value)]];
+function givenIn(options: object, name: SettingName): unknown {
+  return (options as Record<string, unknown>)[camelCase(name)];
+}
+
+/** The options of `open` that are passed to the node. Call `checkOpenOptions` first. */
+export function nodeOptionsOf(options: object): GivenOptions {
+  return settingOptionsOf((name) => {
+    const value = givenIn(options, name);
+    const isDuration = settingTable[name].kind === "duration" && typeof value === "string";
+    return isDuration ? msOf(value) : value;
   });
 }
 
-/** Converts a `DurationOption` to milliseconds. */
-export function msOf(value: string | number): number {
+/** The options of `open` that are CONFIG parameters of the Redis server. */
+export function parametersOf(options: object): [name: string, value: string][] {
+  return settingsWith("library")
+    .filter((name) => !isNodeSetting(name) && Object.hasOwn(effective, name))
+    .filter((name) => givenIn(options, name) !== undefined)
+    .map((name) => [name, String(givenIn(options, name))]);
+}
+
+function msOf(value: string | number): number {
   return typeof value === "string" ? parseDuration(value) : value;
 }
 

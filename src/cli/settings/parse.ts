@@ -11,7 +11,7 @@ import type {
   Setting,
   SettingValue,
   SizeSetting,
-} from "./spec.ts";
+} from "../../settings/spec.ts";
 
 /**
  * The units of redis.conf. Units without `b` are powers of 1000, and units with `b` are powers of

@@ -7,9 +7,9 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
+import { settingTable } from "../../settings/table.ts";
 import type { CliContext } from "../context.ts";
 import { isInside } from "../key-file.ts";
-import { settingTable } from "./table.ts";
 
 function isInsideProgram({ environment }: CliContext, path: string): boolean {
   const folder = environment.STRONGROOM_PROGRAM_DIR;

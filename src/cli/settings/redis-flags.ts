@@ -6,9 +6,9 @@
  * @module
  */
 import { meaningOf } from "../../servers/redis/config/lines.ts";
+import { findSetting } from "../../settings/table.ts";
 import { bytesOf, type FileEntry, textOf, wordsIn } from "./file.ts";
 import { directives, renamed } from "./from-file.ts";
-import { findSetting } from "./table.ts";
 
 const isFlag = (word: string): boolean => word.startsWith("--");
 

@@ -5,6 +5,14 @@
  */
 import { resolve } from "node:path";
 import { readVariableFile } from "../../platform/process/variables.ts";
+import { environmentName, type Setting, type SettingValue } from "../../settings/spec.ts";
+import {
+  findSetting,
+  type SettingName,
+  type SettingValues,
+  settingNames,
+  settingTable,
+} from "../../settings/table.ts";
 import type { CommandRenames } from "../../state/commands/renames.ts";
 import { isServiceVariable } from "./environment.ts";
 import { bytesOf, type FileEntry } from "./file.ts";
@@ -17,38 +25,6 @@ import {
   settingText,
 } from "./from-file.ts";
 import { invalid, type Origin, parseList, parseSetting } from "./parse.ts";
-import {
-  type ChoiceSetting,
-  type CountSetting,
-  type DurationSetting,
-  environmentName,
-  type ListSetting,
-  type Setting,
-  type SettingValue,
-  type SizeSetting,
-  type SwitchSetting,
-  type TextSetting,
-} from "./spec.ts";
-import { findSetting, type SettingName, settingNames, settingTable } from "./table.ts";
-
-type Table = typeof settingTable;
-
-/** The type of a parsed value, from its table row. */
-type ValueOf<Row> = Row extends SwitchSetting
-  ? boolean
-  : Row extends ListSetting
-    ? readonly string[]
-    : Row extends ChoiceSetting
-      ? Row["choices"][number] | Row["default"]
-      : Row extends SizeSetting | CountSetting | DurationSetting
-        ? undefined extends Row["default"]
-          ? number | undefined
-          : number
-        : Row extends TextSetting
-          ? undefined extends Row["default"]
-            ? string | undefined
-            : string
-          : never;
 
 /** The contents of the configuration file and the Redis flags, other than `serve` settings. */
 export interface FromFile {
@@ -73,9 +49,7 @@ export interface FromFile {
   readonly withoutEffect: readonly Place[];
 }
 
-export type Settings = { readonly [Name in SettingName]: ValueOf<Table[Name]> } & {
-  readonly file: FromFile;
-};
+export type Settings = SettingValues & { readonly file: FromFile };
 
 /** True if the default user gets a password at startup. */
 export function hasPassword({ requirepass, file }: Settings): boolean {

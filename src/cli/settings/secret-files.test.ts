@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { readKekVariable } from "../../crypto/kek/env.ts";
 import { takeVariable } from "../../platform/process/variables.ts";
+import { environmentName } from "../../settings/spec.ts";
+import { findSetting, settingNames } from "../../settings/table.ts";
 import { checkEnvironment } from "./environment.ts";
 import { resolveSettings } from "./resolve.ts";
-import { environmentName } from "./spec.ts";
-import { findSetting, settingNames } from "./table.ts";
 
 function fileWith(text: string): string {
   const folder = mkdtempSync(join(tmpdir(), "strongroom-"));

@@ -2,13 +2,13 @@
 // are correct, and an invalid setting is refused by name before anything is opened.
 import { expect, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
+import { environmentName } from "../../settings/spec.ts";
+import { settingNames, settingTable } from "../../settings/table.ts";
 import { checkSettings, warningsOf } from "./check.ts";
 import { etcdAccess } from "./etcd-access.ts";
 import { readConfiguration } from "./file.ts";
 import { parseSetting } from "./parse.ts";
 import { resolveSettings } from "./resolve.ts";
-import { environmentName } from "./spec.ts";
-import { settingNames, settingTable } from "./table.ts";
 
 const size = settingTable["cache-bytes"];
 

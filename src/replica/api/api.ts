@@ -5,130 +5,35 @@
 
 import type { FailingJob } from "../../base/job.ts";
 import type { Encryption } from "../../control/guards.ts";
-import type { BucketOptions } from "../../platform/objects/bucket-options.ts";
+import type { SettingOptions } from "../../settings/options.ts";
 import type { BackupStatus } from "./backup-api.ts";
 import type { ErasureSummary } from "./erasure-api.ts";
-import type { RedisReplicaMode, RedisReplicasStatus } from "./redis-replicas-api.ts";
+import type { RedisReplicasStatus } from "./redis-replicas-api.ts";
 
-type AppendFsync = "always" | "everysec";
-
-/** Settings of a node. Sizes are in bytes. Each setting is a flag of `serve` with the same name. */
-export interface NodeOptions extends BucketOptions {
+/**
+ * The options of a node. Most of them derive from the table in src/settings, which documents them.
+ * Only those that are required, have another form than their setting, or have no setting are here.
+ */
+export interface NodeOptions extends SettingOptions {
   readonly dataDir: string;
-  /** Directory that records which database `dataDir` holds. Default: `~/.strongroom`. */
-  readonly stateDir?: string;
+  readonly encryption: Encryption;
+  readonly cacheBytes: number;
+  readonly valueBytesMax: number;
+  readonly compress: boolean;
+  /** KEK specs, `file:PATH` or `env:NAME`. Every KEK in the list wraps every new DEK. */
+  readonly keks: readonly string[];
+  /** The identity of a cluster that is founded, or converted from a single node. */
+  readonly clusterEnabled?: boolean | undefined;
   /** True if a new database may replace the recorded one once `dataDir` has been deleted. */
   readonly isDisposable?: boolean;
   /** The TCP ports for clients, by which a copy that runs beside its original is recognized. */
   readonly clientPorts?: readonly number[];
-  /** KEK specs, `file:PATH` or `env:NAME`. Every KEK in the list wraps every new DEK. */
-  readonly keks: readonly string[];
-  readonly encryption: Encryption;
-  /** Size limit of the resident set. Default 256 MiB. */
-  readonly cacheBytes: number;
-  /** Memory for the key index, in bytes. If 0 or absent, it follows from the machine's memory. */
-  readonly indexBytesMax?: number | undefined;
-  /** Compress string values of 4 KiB or more with zstd before sealing. */
-  readonly compress: boolean;
-  /**
-   * With `everysec`, a crash may lose the last second of writes. Applies only to an embedded log.
-   */
-  readonly appendfsync?: AppendFsync;
-  /** Ignore a keyring file that fails verification, and rebuild it from the store. */
-  readonly rebuildSidecar?: boolean;
-  /**
-   * Number of empty nodes that together create a new cluster database. By default, none is created.
-   */
-  readonly founders?: number | undefined;
-  /** The identity of a cluster that is founded, or converted from a single node. */
-  readonly clusterEnabled?: boolean | undefined;
-  /** Milliseconds that a recovery waits after it has closed the log. Default 33 s. */
-  readonly recoveryWaitMs?: number | undefined;
-  /** Index of a log entry to skip at startup. Its writes are lost. */
-  readonly skipEntry?: number | undefined;
-  /** Refuse any database other than the one with this id, and never create one. 32 hex digits. */
-  readonly clusterId?: string | undefined;
-  /** Refuse to run in a cluster with a peer key below this id. Default 0. */
-  readonly peerKeyMin?: number | undefined;
-  /** Never hand over leadership in order to balance leaders across machines. */
-  readonly keepsLeader?: boolean;
-  /** Name of this node. Default: generated once and kept in the data directory. */
-  readonly nodeId?: string | undefined;
-  /** Largest value in bytes (proto-max-bulk-len). Default 512 MiB. */
-  readonly valueBytesMax: number;
-  /**
-   * Work budget of one command, transaction or script, from 100,000 units to 2^31 - 1 (the
-   * default).
-   */
-  readonly workBudget?: number;
-  /**
-   * Milliseconds after which a read or a read-only script is aborted. Default 5000; 0 disables the
-   * limit.
-   */
-  readonly busyReplyThreshold?: number;
-  /** Memory for search indexes and their cursors, in bytes. Default: a quarter of the memory. */
-  readonly searchBytesMax?: number | undefined;
-  /** Time limit for a query without TIMEOUT, in milliseconds. Default: 500. */
-  readonly searchTimeout?: number;
-  /** The highest TIMEOUT that a query can request, in milliseconds. Default: 1000. */
-  readonly searchTimeoutMax?: number;
-  /** With `off`, the node builds no search index, and queries fail. Default: `on`. */
-  readonly searchIndexing?: "on" | "off";
-  /** The dialect of a query without DIALECT, from 1 (the default) to 4. */
-  readonly searchDefaultDialect?: number;
-  /**
-   * `trusted` confirms the clock as it is at the start, however far it is from the last commit.
-   * Later steps are checked as with `guarded`, the default.
-   */
-  readonly clock?: "guarded" | "trusted";
-  /**
-   * If `on` (the default), all data is loaded into the cache in the background after startup,
-   * provided that it fits.
-   */
-  readonly cacheWarmup?: "on" | "off";
-  /** Which Redis servers may follow this node, and receive its data in plaintext. Default off. */
-  readonly redisReplicas?: RedisReplicaMode;
-  /** True if those servers have a JSON module. Otherwise a JSON document disconnects them. */
-  readonly redisReplicasJson?: boolean;
-  /** Unflushed bytes at which a flush to the store starts. Default 16 MiB. */
-  readonly flushBytes?: number;
-  /** Maximum time that a change stays unflushed. Default 2000 ms. */
-  readonly flushIntervalMs?: number;
   /** The node stops proposing writes above this many unflushed bytes. Default 256 MiB. */
   readonly pinnedBytes?: number;
-  /** Limits at which keys are rotated: `30d`, `storage:100gb`, `log:1000000writes`. */
-  readonly rotateAfter?: readonly string[];
-  /** Rotate the storage key and the log key right after startup. */
-  readonly rotateOnStartup?: boolean;
-  /** Erase deleted data from all nodes within this many milliseconds. Default: only on request. */
-  readonly eraseWithinMs?: number | undefined;
-  /**
-   * Lock the node if no KEK has been able to unwrap its keys for this many milliseconds. Default:
-   * never.
-   */
-  readonly lockWithoutKekMs?: number | undefined;
-  /** Milliseconds between two verifications of the whole store, or Infinity. Default 7 days. */
-  readonly scrubIntervalMs?: number | undefined;
-  /** Destination of the continuous backup: a directory, or `s3://BUCKET/PATH`. Default: none. */
-  readonly backup?: string | undefined;
-  /** Never delete objects at the destination. `strongroom backup cleanup` deletes them instead. */
-  readonly backupAppendOnly?: boolean | undefined;
-  /** Retention period of the backup, in milliseconds. Default 7 days. */
-  readonly backupKeepMs?: number | undefined;
-  /** Maximum number of bytes that the node retains while the destination is down. Default 1 GiB. */
-  readonly backupHold?: number | undefined;
-  /** Start even if the backup is newer than the data, and begin a new timeline. */
-  readonly backupNewTimeline?: boolean | undefined;
-  /** Refuse to start while the destination is unreachable. */
-  readonly backupRequired?: boolean | undefined;
   /** Milliseconds between two uploads of entries. Tests shorten it. Default 700. */
   readonly backupIntervalMs?: number | undefined;
-  /** Size at which a store segment is closed. */
-  readonly segmentBytes?: number;
-  /** Size at which a log file is closed. */
-  readonly logFileBytes?: number;
   /** Seal and write store runs in a worker thread. Tests may turn this off. Default true. */
-  readonly worker?: boolean;
+  readonly worker?: boolean | undefined;
 }
 
 export interface KeyStatus {

@@ -4,10 +4,10 @@
  * @module
  */
 import type { StrongroomError } from "../../base/errors.ts";
+import type { SettingValues } from "../../settings/table.ts";
 
 /** The values of `--redis-replicas`: the oldest kind of server that follows the node. */
-export const redisReplicaModes = ["off", "redis-7.0", "redis-7.4", "valkey-9"] as const;
-export type RedisReplicaMode = (typeof redisReplicaModes)[number];
+export type RedisReplicaMode = SettingValues["redis-replicas"];
 
 /** What a client has stated with REPLCONF before it asks for the data. */
 export interface RedisHandshake {

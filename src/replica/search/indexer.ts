@@ -31,7 +31,7 @@ export interface IndexerDeps extends StoredDocumentsDeps {
   readonly clock: Pick<Clock, "monotonicMs">;
   readonly alarm: Alarm;
   readonly kernels: VectorKernels;
-  readonly options: { readonly searchIndexing?: "on" | "off" };
+  readonly options: { readonly searchIndexing?: "on" | "off" | undefined };
   readonly activity: Activity;
   readonly activityFile: Pick<ActivityFile, "crashes">;
   /** See `CommandBlocks.liftedAtMs`. */

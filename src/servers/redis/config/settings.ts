@@ -4,6 +4,8 @@
  * effect.
  * @module
  */
+
+import { atStart } from "../../../settings/spec.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import type { ConfigParameters, ServerContext, SettingChange } from "../context.ts";
 import { modeOf } from "../identity.ts";
@@ -35,7 +37,6 @@ interface Parameter {
 }
 
 const refused = "can't set immutable config";
-export const atStart = "it can only be set when the node starts";
 const noTlsPort = "no port uses TLS. Restart the node with tls-port";
 const isProtected = "can't set protected config";
 

@@ -4,13 +4,13 @@
  */
 
 import { StrongroomError } from "../../../../base/errors.ts";
+import { atStart } from "../../../../settings/spec.ts";
 import { syntaxError } from "../../../../state/commands/errors.ts";
 import { paidMatch } from "../../../../state/commands/glob.ts";
 import { price } from "../../../../state/keyspace/budget.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
 import { awaitFollowers, identityName, isOfGroup, setForGroup } from "../../config/group.ts";
 import { canonical, sharedKind } from "../../config/parameters.ts";
-import { atStart } from "../../config/settings.ts";
 import type { Call, SettingChange } from "../../context.ts";
 import { actsAsOne, changeAll, changeOthers, defineGroupCall, okAfter } from "../../group-calls.ts";
 import { serverBudget } from "../budget.ts";

@@ -1,15 +1,31 @@
 /**
- * Types of the settings table. A setting has one name for the flag, the file and (in capitals) the
- * environment. All code that reads or prints settings uses table.ts.
+ * The form of a row in the table of settings, and the spellings of a setting's name.
  * @module
  */
+
+export const mebibyte = 2 ** 20;
+export const gibibyte = 2 ** 30;
+export const dayMs = 86_400_000;
 
 /** A parsed value. Sizes and counts are numbers, and `on` and `off` are booleans. */
 export type SettingValue = string | number | boolean | readonly string[];
 
 interface Common {
-  /** One line for `--help`, without a full stop. */
+  /** A short description without a full stop, for `--help`, the reference page and the library. */
   readonly help: string;
+  /** Sentences in Markdown that the reference page and the library add to `help`. */
+  readonly details?: string;
+  /** The link from the reference page to a guide, relative to docs/operations. */
+  readonly see?: string;
+  /** The setting is passed to the node, whose components read it with `settingOf`. */
+  readonly node?: true;
+  /**
+   * CONFIG GET shows this setting of the node to clients. CONFIG SET refuses to change it, unless
+   * `NodeSettings` in src/replica/settings.ts implements the change.
+   */
+  readonly configGet?: true;
+  /** The library's `open` accepts the setting. A string replaces its documentation there. */
+  readonly library?: true | string;
   /**
    * True for passwords, which are never printed and are deleted from the environment after being
    * read.
@@ -17,7 +33,7 @@ interface Common {
   readonly secret?: boolean;
   /** Hidden from `--help`. Intended for tests and rarely needed tuning. */
   readonly hidden?: boolean;
-  /** Describes the default in `--help`, if it is computed at startup. */
+  /** Describes the default, if it is computed at startup. */
   readonly defaultText?: string;
 }
 
@@ -50,19 +66,19 @@ export interface DurationSetting extends Common {
   readonly default: number | undefined;
 }
 
-export interface SwitchSetting extends Common {
+interface SwitchSetting extends Common {
   readonly kind: "switch";
   readonly default: boolean;
 }
 
-export interface TextSetting extends Common {
+interface TextSetting extends Common {
   readonly kind: "text";
   /** Placeholder for the value in `--help`, such as `path` or `text`. */
   readonly placeholder: string;
   readonly default: string | undefined;
 }
 
-export interface ChoiceSetting extends Common {
+interface ChoiceSetting extends Common {
   readonly kind: "choice";
   readonly choices: readonly string[];
   readonly default: string | undefined;
@@ -88,6 +104,26 @@ export type Setting =
   | ChoiceSetting
   | ListSetting;
 
+/** The rows under one heading, by the name of their flag and their line in the file. */
+export type Section = Readonly<Record<string, Setting>>;
+
+/** The type of a parsed value, from its table row. */
+export type ValueOf<Row> = Row extends SwitchSetting
+  ? boolean
+  : Row extends ListSetting
+    ? readonly string[]
+    : Row extends ChoiceSetting
+      ? Row["choices"][number] | Row["default"]
+      : Row extends SizeSetting | CountSetting | DurationSetting
+        ? undefined extends Row["default"]
+          ? number | undefined
+          : number
+        : Row extends TextSetting
+          ? undefined extends Row["default"]
+            ? string | undefined
+            : string
+          : never;
+
 /**
  * The name of the environment variable. For example, `cache-bytes` becomes
  * `STRONGROOM_CACHE_BYTES`.
@@ -95,3 +131,15 @@ export type Setting =
 export function environmentName(name: string): string {
   return `STRONGROOM_${name.replaceAll("-", "_").toUpperCase()}`;
 }
+
+export type CamelCase<Name> = Name extends `${infer First}-${infer Rest}`
+  ? `${First}${Capitalize<CamelCase<Rest>>}`
+  : Name & string;
+
+/** The name in the library. For example, `cache-bytes` becomes `cacheBytes`. */
+export function camelCase(name: string): string {
+  return name.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase());
+}
+
+/** Why CONFIG SET refuses a setting that a running node cannot change. */
+export const atStart = "it can only be set when the node starts";
