@@ -22,6 +22,7 @@ import { UntrustedDisk } from "../platform/disk/untrusted.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { readRunFile, writeRunFile } from "../servers/admin/run-file.ts";
 import { NodeDouble, nodeStatus as status } from "../servers/admin/testing/double.ts";
+import { findSetting, settingNames, settingSections } from "../settings/table.ts";
 import type { CliContext } from "./context.ts";
 import { isInside } from "./key-file.ts";
 import { type Parts, run } from "./program.ts";
@@ -372,10 +373,43 @@ test.each([
   expect(err[1]).toContain(hint);
 });
 
+async function helpOf(line: string): Promise<string> {
+  out = [];
+  expect(await strongroom(...line.split(" "))).toBe(0);
+  return out.join("\n");
+}
+
+test.each([
+  "--help",
+  "serve --help",
+  "serve --help all",
+  "cluster --help",
+  "cluster init --help",
+  "cluster join --help",
+  "keys --help",
+])("help: `%s` fits into 80 columns", async (line) => {
+  const lines = (await helpOf(line)).split("\n");
+  expect(lines.filter((one) => one.length > 80)).toEqual([]);
+});
+
+test("help: serve describes the basic settings, and the others on request", async () => {
+  const shown = settingNames.filter((name) => findSetting(name)?.hidden !== true);
+  const described = (help: string) => shown.filter((name) => help.includes(`\n  --${name} `));
+  const short = await helpOf("serve --help");
+  expect(described(short)).toEqual(Object.keys(settingSections.Basics));
+  expect(shown.filter((name) => !short.split(/\s/).includes(`--${name}`))).toEqual([]);
+  expect(described(await helpOf("serve --help all"))).toEqual(shown);
+  expect(described(await helpOf("serve --help scrub"))).toEqual(["scrub-interval"]);
+  expect(described(await helpOf("serve -h Failover"))).toContain("copies");
+  expect(await helpOf("serve --help zebra")).toBe(short);
+  expect(described(await helpOf("cluster init --help"))).toContain("announce");
+});
+
 test("help: every command and every option of serve has a section", async () => {
-  await strongroom("--help");
-  await strongroom("serve", "--help");
-  expect(out.join("\n")).not.toMatch(/^(Commands|Other options):/m);
+  for (const line of ["--help", "cluster --help", "keys --help"])
+    expect(await helpOf(line)).not.toMatch(/^Commands:/m);
+  expect(await helpOf("cluster --help")).toMatch(/^Create a cluster:\n {2}init /m);
+  expect(await helpOf("serve --help all")).not.toMatch(/^Options:/m);
   expect(await strongroom("version", "--json")).toBe(0);
   expect(JSON.parse(out.at(-1) as string)).toMatchObject({ version: "1.2.3", featureLevelMin: 1 });
 });
@@ -437,7 +471,9 @@ test("help: every command has an example, and serve lists the settings", async (
   out = [];
   await strongroom("serve", "--help");
   expect(out.join("\n")).toMatch(/--cache-bytes <bytes>[\s\S]*STRONGROOM_CACHE_BYTES/);
-  expect(out.join("\n")).toMatch(/--cache-bytes <bytes>.*default about a quarter of the memory/);
+  expect(out.join("\n")).toMatch(
+    /--cache-bytes <bytes>.*\n.*default about a quarter of the memory/,
+  );
   expect(await strongroom()).toBe(2);
   expect(await strongroom("nothing")).toBe(2);
   out = [];

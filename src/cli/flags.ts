@@ -73,9 +73,9 @@ export function givenFlags(options: Record<string, unknown>): Record<string, str
 }
 
 /** Explains in `--help` how to set a flag in the environment or in a file. */
-export const sourcesHelp = `You can also set every flag in the environment (for --cache-bytes: \
-${environmentName("cache-bytes")}) or
-in the file of --config, as lines \`name value\` or as one JSON object.
-Flags override the environment, which overrides the file. KEKs from all three are combined.
-A secret can also be read from a file: ${environmentName("requirepass")}_FILE=/run/secrets/password.
-Each line of redis.conf works as a flag, as with redis-server: --save 60 1 --loglevel warning.`;
+export const sourcesHelp = `Flags override the environment (${environmentName("cache-bytes")} for \
+--cache-bytes),
+which overrides the file of --config (lines \`name value\`, or one JSON object).
+KEKs from all three are combined. A secret can also be read from a file:
+${environmentName("requirepass")}_FILE=/run/secrets/password. Each line of redis.conf
+works as a flag, as with redis-server: --save 60 1 --loglevel warning.`;

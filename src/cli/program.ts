@@ -16,7 +16,7 @@ import { addOfflineCommands } from "./backup/offline.ts";
 import { addPastCommands } from "./backup/past.ts";
 import { addBackupPrune } from "./backup/prune.ts";
 import { addClient, separateRedisCommand } from "./client/command.ts";
-import { addCluster } from "./cluster/commands.ts";
+import { addCluster, clusterSections } from "./cluster/commands.ts";
 import { addRecover } from "./cluster/recover.ts";
 import { addRemoveGroup } from "./cluster/remove-group.ts";
 import { addStoppedCommands, type StoppedParts } from "./cluster/stopped.ts";
@@ -27,6 +27,7 @@ import { addEncryption } from "./encryption/commands.ts";
 import { addErase } from "./erase/commands.ts";
 import { addForget } from "./forget.ts";
 import { addHealth } from "./health.ts";
+import { arrangeCommands, type CommandSections, helpLayout } from "./help.ts";
 import { addImport } from "./import/command.ts";
 import { makeKeyFile } from "./key-file.ts";
 import { addKeys } from "./keys/commands.ts";
@@ -82,8 +83,7 @@ const ofMachine = /^(MACHINE|MEMBER_FILE|ETCD_PROGRAM)_|^RECOVERY_UNFINISHED$/;
 type Options = Record<string, unknown>;
 type Run = (status: number) => void;
 
-/** The commands in the order of the help text, by their heading. */
-const commandSections: Readonly<Record<string, readonly string[]>> = {
+const commandSections: CommandSections = {
   "Run a node:": ["serve", "keygen", "status", "health", "console", "version"],
   "Data:": ["cli", "import", "backup", "erase", "verify", "queues", "access-keys"],
   "Keys and audit:": ["keys", "rotate-dek", "encryption", "audit"],
@@ -204,6 +204,7 @@ export function build<Node extends ServedNode>(
   const program = new Command("strongroom")
     .description("A Redis-compatible database that encrypts everything it stores.")
     .version(on.version)
+    .configureHelp(helpLayout)
     .addHelpText("after", programExamples)
     .hook("preAction", (_program, command) => preferLocalNode(on.context, command))
     .showHelpAfterError("(for details: strongroom COMMAND --help)")
@@ -249,20 +250,11 @@ export function build<Node extends ServedNode>(
     addRemoveGroup(cluster, on.context, on.parts);
     addRecover(cluster, on, start);
     addStoppedCommands(cluster, on.context, on.parts);
+    arrangeCommands(cluster, clusterSections);
   }
   addVersion(program, on.context, on.version);
-  arrangeCommands(program);
+  arrangeCommands(program, commandSections);
   return program;
-}
-
-function arrangeCommands(program: Command): void {
-  const commands = program.commands as Command[];
-  commands.sort(
-    (one, other) => commandNames.indexOf(one.name()) - commandNames.indexOf(other.name()),
-  );
-  for (const [heading, names] of Object.entries(commandSections))
-    for (const command of commands) if (names.includes(command.name())) command.helpGroup(heading);
-  program.commandsGroup("Help:").helpCommand("help [command]", "show the help for a command");
 }
 
 /**

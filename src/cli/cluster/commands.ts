@@ -9,6 +9,7 @@ import { change } from "../admin/call.ts";
 import { print } from "../admin/print.ts";
 import { addTarget, clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
+import type { CommandSections } from "../help.ts";
 import { clientAdvice } from "../status.ts";
 import { addAssignSlots } from "./assign-slots.ts";
 import { diagnose, renderDiagnosis } from "./examine.ts";
@@ -17,6 +18,23 @@ import { allMembers } from "./members.ts";
 import { addSlots } from "./slots.ts";
 import { renderMachines, renderMembers } from "./status.ts";
 import { addSyncUsers } from "./sync-users.ts";
+
+export const clusterSections: CommandSections = {
+  "Create a cluster:": ["init", "join", "token"],
+  "Inspect and maintain it:": ["status", "doctor", "failover", "remove"],
+  "Several groups:": ["slots", "move", "balance", "assign-slots", "sync-users", "remove-group"],
+  "Recover from a loss:": ["recover", "close"],
+  "Convert a stopped node:": ["attach", "detach"],
+};
+
+const clusterExamples = `
+Example:
+  On the first machine, which prints a token:
+  $ strongroom cluster init --announce 10.0.0.1 --kek file:/etc/strongroom/kek
+
+  On each of two other machines, with its own address and the same KEK:
+  $ strongroom cluster join TOKEN --announce 10.0.0.2 \\
+      --kek file:/etc/strongroom/kek`;
 
 /** @param end - Called with false if the command succeeded but found a problem. */
 export function addCluster(
@@ -27,7 +45,11 @@ export function addCluster(
   const cluster = program
     .command("cluster")
     .summary("show, add and remove the nodes of a cluster; recover it")
-    .description("Connects to any node of a cluster, which reports on all nodes.");
+    .description(
+      "Creates, inspects and repairs a cluster. A command for a running cluster connects to any " +
+        "node, which reports on all nodes.",
+    )
+    .addHelpText("after", clusterExamples);
   addTarget(cluster.command("status"))
     .summary("show all nodes")
     .description(

@@ -12,6 +12,7 @@ import { type Options, readText } from "../admin/target.ts";
 import { joinSettingsOf } from "../cluster/token.ts";
 import type { CliContext } from "../context.ts";
 import { addSettingFlags, basicsHeading, sourcesHelp } from "../flags.ts";
+import { shortenHelp } from "../help.ts";
 import type { BackupCheckParts } from "../machine/backup-checks.ts";
 import type { Start } from "../machine/request.ts";
 import type { Supervised } from "../machine/supervised.ts";
@@ -104,33 +105,37 @@ function addServeFlags(command: Command, examples: string): void {
       "without --kek: use ~/.strongroom/kek, and create it for a new database",
     );
   addSettingFlags(command);
-  command.addHelpText("after", `\n${sourcesHelp}\n${examples}`);
+  shortenHelp(command, examples, sourcesHelp);
 }
 
 function addSetupFlags(command: Command, ...examples: string[]): void {
   command.option("--setup-only", "exit when done, so that a service manager can run `serve`");
   const lines = examples.map((one) => `  $ strongroom cluster ${one}`);
-  addServeFlags(command, `\nExample${lines.length > 1 ? "s" : ""}:\n${lines.join("\n")}`);
+  addServeFlags(command, `Example${lines.length > 1 ? "s" : ""}:\n${lines.join("\n")}`);
+  // Every machine of a cluster needs this setting.
+  command.options.find(({ long }) => long === "--announce")?.helpGroup(basicsHeading);
 }
 
-const serveExamples = `
-Examples:
+const serveExamples = `Examples:
   Try it out, with a key file in your home directory:
   $ strongroom serve --default-key-file
 
   With your own key file and a continuous backup:
   $ strongroom keygen --out ~/strongroom.kek
-  $ strongroom serve --data-dir rooms --kek file:$HOME/strongroom.kek --backup s3://BUCKET/rooms
+  $ strongroom serve --data-dir rooms --kek file:$HOME/strongroom.kek \\
+      --backup s3://BUCKET/rooms
 
   For other machines, with TLS, a password and a key in AWS KMS:
-  $ STRONGROOM_REQUIREPASS=… strongroom serve --kek aws:KEY_ARN --bind '*' --port 0 \\
-      --tls-port 6380 --tls-cert server.crt --tls-key server.key
+  $ STRONGROOM_REQUIREPASS=… strongroom serve --kek aws:KEY_ARN --bind '*' \\
+      --port 0 --tls-port 6380 --tls-cert server.crt --tls-key server.key
 
   With the configuration file of a Redis server:
-  $ strongroom serve redis.conf --kek file:$HOME/strongroom.kek --rename-command FLUSHALL ""
+  $ strongroom serve redis.conf --kek file:$HOME/strongroom.kek \\
+      --rename-command FLUSHALL ""
 
   As one of the first three nodes of a cluster with an external etcd:
-  $ strongroom serve --etcd https://etcd.example:2379 --etcd-ca ca.pem --founders 3`;
+  $ strongroom serve --etcd https://etcd.example:2379 --etcd-ca ca.pem \\
+      --founders 3`;
 
 export function addServe(program: Command, start: Start): void {
   const command = program
@@ -153,6 +158,7 @@ export function addServe(program: Command, start: Start): void {
 export function addInit(cluster: Command, start: Start): void {
   const command = cluster
     .command("init")
+    .optionsGroup(basicsHeading)
     .summary("start the first machine of a new cluster")
     .description(
       "Starts a node like `serve`, together with its own etcd, and prints the token with which " +
@@ -166,6 +172,7 @@ export function addInit(cluster: Command, start: Start): void {
 export function addJoin(cluster: Command, context: CliContext, start: Start): void {
   const command = cluster
     .command("join")
+    .optionsGroup(basicsHeading)
     .summary("start a node that joins an existing cluster")
     .description(
       "Starts a node like `serve`, as a member of the cluster that the token names. The node " +
@@ -177,8 +184,8 @@ export function addJoin(cluster: Command, context: CliContext, start: Start): vo
     .option("--replace <node>", "take the place of this machine: its node's id, or its address");
   addSetupFlags(
     command,
-    "join TOKEN --announce 10.0.0.2 --kek file:/etc/strongroom/kek",
-    "join --token-file token --announce 10.0.0.4 --replace 10.0.0.2",
+    "join TOKEN --announce 10.0.0.2 \\\n      --kek file:/etc/strongroom/kek",
+    "join --token-file token --announce 10.0.0.4 \\\n      --replace 10.0.0.2",
   );
   command.action((token: string | undefined, options: Options) => {
     if ((token === undefined) === (options.tokenFile === undefined))
