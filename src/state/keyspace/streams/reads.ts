@@ -11,7 +11,8 @@
  *
  * XSETID, ENTRIESREAD and RESTORE can make these inputs contradict each other. The results are then
  * meaningless, but a feature level fixes them too, as it does the cases that read `firstId`.
- * Clients can see when a number is unknown, so these rules match those of Redis and Valkey.
+ * Clients can see when a number is unknown, so these rules match those of Redis 7.0 and Valkey,
+ * except for two that reproduce the replies of Redis 7.4.
  * https://redis.io/docs/latest/commands/xinfo-groups/
  * @module
  */
