@@ -1,4 +1,5 @@
-// Goal: a reader can reach every page of the documentation from its index.
+// Goal: a reader can reach every page of the documentation from its index, and a guide does
+// not burden its reader with older databases.
 import { posix } from "node:path";
 import { expect, test } from "vitest";
 import { sourceFiles } from "./sources.ts";
@@ -15,4 +16,28 @@ test("docs: every page is listed in an index", () => {
   );
   const unlisted = pages.map(({ path }) => path).filter((path) => !listed.includes(path));
   expect(unlisted).toEqual(["docs/README.md"]);
+});
+
+/** Pages about versions and formats, and pages for contributors. */
+const aboutLevels = [
+  ...["CHANGELOG.md", "docs/compatibility.md", "docs/errors.md", "docs/operations/upgrade.md"],
+  ...["docs/decisions/", "docs/development/", "docs/formats/", "docs/simulation.md"],
+];
+
+/** Finds "level 2", also across a link or a line break, but not in the output of a command. */
+function levelsIn(text: string): string[] {
+  const prose = text.replace(/```.*?```/gs, "").replace(/\]\([^)]*\)/g, "");
+  return prose.match(/\blevels?[\s-]+\d+/gi) ?? [];
+}
+
+test("docs: guides describe a new database, and leave older levels to the upgrade guide", () => {
+  const found = sourceFiles("", [".md"])
+    .filter(({ path }) => !aboutLevels.some((start) => path.startsWith(start)))
+    .flatMap(({ path, text }) => levelsIn(text).map((words) => `${path}: ${words}`));
+  expect(found).toEqual(["SECURITY.md: level 1"]);
+});
+
+test("docs: a level is found behind a link and a line break", () => {
+  const text = "At [feature level](upgrade.md#level-3)\n  1.\n```\nfeature level 3\n```";
+  expect(levelsIn(text)).toEqual(["level\n  1"]);
 });
