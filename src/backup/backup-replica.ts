@@ -23,7 +23,7 @@ export interface BackupReplica
     | "machine"
     | "databases"
     | "proposer"
-    | "guard"
+    | "clockGuard"
     | "position"
     | "contains"
     | "afterEntry"

@@ -133,7 +133,7 @@ export class Leadership {
   private async register(before: Promise<void>, leads: () => boolean): Promise<void> {
     const { replica, encryption } = this;
     await before;
-    const knowsTime = (): boolean => !replica.guard.isPending || this.stopping || !leads();
+    const knowsTime = (): boolean => !replica.clockGuard.isPending || this.stopping || !leads();
     if (!knowsTime()) await waitUntil(replica.node, { pollMs: clockPollMs }, knowsTime);
     if (!leads()) return;
     if (replica.isBehindKeyring) {

@@ -134,7 +134,7 @@ function reasonFor(replica: Replica, key: KeyRow, limits: Limits): string | null
   if (isWornOut) return "epochs";
   if (oldFormatKeys(replica).includes(key)) return "upgrade";
   // A doubted clock would also give the new key a time in the future.
-  const hasAge = key.activatedMs > 0 && replica.guard.sound;
+  const hasAge = key.activatedMs > 0 && replica.clockGuard.sound;
   if (hasAge && clock.nowMs() - key.activatedMs >= limits.ageMs) return "age";
   const { bytes, writes } = sealedUnder(replica, key);
   if (bytes >= limits.bytes) return "bytes";

@@ -10,7 +10,7 @@ import { Queue } from "../base/queue.ts";
 import type { StrongroomNode } from "../node/open.ts";
 import { keepingAlive, systemScheduler } from "../platform/process/scheduler.ts";
 import { DiskWait, type NamedCommand } from "../replica/api/disk-wait.ts";
-import type { Client, QueuedCommand, WatchToken } from "../replica/api/engine-api.ts";
+import type { Client, QueuedCommand, WatchToken, WriteOutcome } from "../replica/api/engine-api.ts";
 import { type Value as RawValue, ReplyError, ValueReply } from "../resp/values.ts";
 import { subjectOfChange } from "../servers/redis/audit.ts";
 import type { UserChange, UserDirectory } from "../state/acl/directory.ts";
@@ -235,8 +235,8 @@ export class LibraryClient implements Client {
     // The size estimate for a copy must take the earlier writes into account.
     const copies = specs.some(({ cost }) => cost.changes === "copies");
     return this.enqueue((call) => {
-      if ((writes && engine.busy) || ((!writes || copies || watches.length > 0) && !this.idle))
-        return false;
+      if (writes && engine.busy) return this.awaitReady();
+      if ((!writes || copies || watches.length > 0) && !this.idle) return false;
       const queued = all.map((each) => this.queued(user, db, each));
       const client = this.clientOf(user);
       if (watches.length > 0) this.watched.add(call);
@@ -352,7 +352,7 @@ export class LibraryClient implements Client {
       blocks ||
       (isWrite(spec) && !(this.idle && engine.changesNothing(client, spec, db, args, diskWait)))
     ) {
-      if (engine.busy) return false;
+      if (engine.busy) return this.awaitReady();
       if (blocks) return this.block(call, client, spec, db, args);
       return this.submit(call, () => engine.write(client, spec, db, args, user, diskWait));
     }
@@ -364,17 +364,25 @@ export class LibraryClient implements Client {
     return true;
   }
 
-  /** @returns false if the call is waiting for the disk. */
-  private submit(call: Call, send: () => void): boolean {
+  /** Makes the next call wait for the end of the backpressure. */
+  private awaitReady(): false {
+    this.node.engine.requestReady();
+    return false;
+  }
+
+  /**
+   * Counts the call as in flight beforehand, because `send` may already complete it.
+   * @returns false if the call is waiting for the disk.
+   */
+  private submit(call: Call, send: () => WriteOutcome): boolean {
+    let isAccepted = false;
     this.inFlight.push(call);
     try {
-      send();
-    } catch (error) {
-      this.inFlight.pop();
-      throw error;
+      isAccepted = send() !== "waiting";
+    } finally {
+      if (!isAccepted) this.inFlight.pop();
     }
-    if (this.diskWait.isWaiting) this.inFlight.pop();
-    return !this.diskWait.isWaiting;
+    return isAccepted;
   }
 
   /** A blocking command has a client of its own, because its reply may follow later replies. */
@@ -395,9 +403,17 @@ export class LibraryClient implements Client {
       parked();
     };
     const client = { userName, reply, closed: false, hasDeferredReads: true, completed, parked };
-    this.node.engine.write({ ...client, readReady() {} }, spec, db, args, null, this.diskWait);
-    if (!this.diskWait.isWaiting) this.blocking.add(call);
-    return !this.diskWait.isWaiting;
+    const { engine } = this.node;
+    const outcome = engine.write(
+      { ...client, readReady() {} },
+      spec,
+      db,
+      args,
+      null,
+      this.diskWait,
+    );
+    if (outcome === "proposed") this.blocking.add(call);
+    return outcome !== "waiting";
   }
 
   /** The reply object holds one reply at a time. */

@@ -141,8 +141,8 @@ export async function attachToNewLog(stopped: StoppedNode, { recovery, place }: 
 }
 
 /** Refuses what would otherwise fail only after the member has been given a log of its own. */
-function requireStartable({ guard, node, position }: Replica): void {
-  if (guard.refusal !== null) throw guard.refusal;
+function requireStartable({ clockGuard, node, position }: Replica): void {
+  if (clockGuard.refusal !== null) throw clockGuard.refusal;
   if ((node.options.skipEntry ?? 0) > position.index)
     throw new StrongroomError("KEY_SKIP_REFUSED", `the store ends at entry ${position.index}`);
 }

@@ -359,6 +359,6 @@ test("corrupted: a corrupted page is reported once, and a read gets only an erro
   const replies = await node.exec(["hgetall", "hash"], ["incr", "n"]);
   expect(replies).toMatch(new RegExp(`^\\*2\r\n${error}:1\r\n$`));
   expect(node.alarms.filter((text) => text.startsWith("record-damaged"))).toHaveLength(1);
-  expect(node.node.engine.counters().corruptedRecords).toBe(1);
+  expect(node.node.engine.statistics.counters().corruptedRecords).toBe(1);
   await node.node.close();
 });

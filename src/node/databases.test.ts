@@ -22,7 +22,7 @@ test("databases: more than 16 keep their keys through SWAPDB and a restart", asy
   await first.node.engine.checkpoint();
   await first.node.close();
   const { node, run } = await openTestNode(disk);
-  expect(node.engine.databases().map(({ db, keys }) => [db, keys])).toEqual([[200, 1]]);
+  expect(node.engine.statistics.databases().map(({ db, keys }) => [db, keys])).toEqual([[200, 1]]);
   expect(await run("eval", getIn, "0", "200")).toBe("$1\r\nv\r\n");
   expect(await run("eval", getIn, "0", "256")).toMatch(/out of range/);
   await run("flushall");

@@ -37,7 +37,7 @@ async function start(name: string, disk = new MemoryDisk(), options = {}) {
       each(count, (n) => run("set", `${prefix}${n}`, value, ...options)),
     left: async (prefix: string, count: number): Promise<number> =>
       (await each(count, (n) => run("exists", `${prefix}${n}`))).filter((r) => r[1] === "1").length,
-    settled: (bytes = limit) => until(() => engine.dataSize().bytes <= bytes),
+    settled: (bytes = limit) => until(() => engine.statistics.dataSize().bytes <= bytes),
     later: pass,
   };
 }
@@ -49,16 +49,16 @@ test("eviction: the size is the same before a flush, after it, and after a resta
   await engine.checkpoint();
   await fill("a", 20);
   await run("del", "a30", "a31");
-  const { bytes } = engine.dataSize();
+  const { bytes } = engine.statistics.dataSize();
   expect(bytes / 48).toBeGreaterThan(950);
   expect(bytes / 48).toBeLessThan(1050);
   await engine.checkpoint();
-  expect(engine.dataSize().bytes).toBe(bytes);
+  expect(engine.statistics.dataSize().bytes).toBe(bytes);
   await node.close();
   const again = await start("noeviction", disk);
-  expect(again.engine.dataSize().bytes).toBe(bytes);
+  expect(again.engine.statistics.dataSize().bytes).toBe(bytes);
   await again.run("flushall");
-  expect(again.engine.dataSize().bytes).toBe(0);
+  expect(again.engine.statistics.dataSize().bytes).toBe(0);
 });
 
 test("eviction: noeviction refuses what may add data, until something is deleted", async () => {
@@ -92,16 +92,16 @@ test("size: with many unflushed keys, a sample of them gives a close estimate", 
       return run("mset", ...keys.flatMap((key, n) => [key, "v".repeat(n % 50)]));
     });
   await write(1);
-  const ofNewKeys = engine.dataSize().bytes;
+  const ofNewKeys = engine.statistics.dataSize().bytes;
   await engine.checkpoint();
-  expect(engine.dataSize().bytes).toBe(ofNewKeys);
+  expect(engine.statistics.dataSize().bytes).toBe(ofNewKeys);
   await write(2);
   const lookUps = vi.spyOn(SegmentStore.prototype, "lengthOf");
   onTestFinished(() => lookUps.mockRestore());
-  const { bytes } = engine.dataSize();
+  const { bytes } = engine.statistics.dataSize();
   expect(lookUps.mock.calls.length).toBeLessThan(4200);
   await engine.checkpoint();
-  expect(bytes / engine.dataSize().bytes).toBeCloseTo(1, 1);
+  expect(bytes / engine.statistics.dataSize().bytes).toBeCloseTo(1, 1);
 });
 
 test("size: enforcing the limit looks up a bounded number of unflushed keys", {
@@ -137,8 +137,8 @@ test.for(["allkeys-lru", "allkeys-lfu"])(
       await settled();
     }
     expect(await left("hot", 20)).toBe(20);
-    expect(engine.dataSize().bytes).toBeGreaterThan(limit * 0.9);
-    expect(`:${620 - engine.counters().evictedKeys}\r\n`).toBe(await run("dbsize"));
+    expect(engine.statistics.dataSize().bytes).toBeGreaterThan(limit * 0.9);
+    expect(`:${620 - engine.statistics.counters().evictedKeys}\r\n`).toBe(await run("dbsize"));
   },
 );
 
@@ -155,7 +155,10 @@ test("eviction: a slow flush does not cost the keys in use", async () => {
     return promise.then(() => flush.apply(this, args));
   });
   const filled = fill("cold", 250);
-  await until(() => engine.dataSize().bytes > limit || engine.counters().evictedKeys > 0);
+  await until(
+    () =>
+      engine.statistics.dataSize().bytes > limit || engine.statistics.counters().evictedKeys > 0,
+  );
   await pause(50);
   resolve();
   await filled;
@@ -217,7 +220,7 @@ test("eviction: a value that displaces many keys holds writers for few rounds", 
     return choose.apply(this, args);
   });
   await run("set", "large", "v".repeat(2_500_000));
-  await until(() => engine.counters().evictedKeys > 2000 && !engine.busy);
+  await until(() => engine.statistics.counters().evictedKeys > 2000 && !engine.busy);
   expect(samples.mock.calls.length).toBeLessThan(50);
   expect(await left("new", 20)).toBe(20);
 });
@@ -243,14 +246,14 @@ test("eviction: a full disk gets room, also if a segment exceeds the free space"
     await pause(1000);
     return (await run("set", "more", large)) === "+OK\r\n";
   });
-  expect(engine.counters().evictedKeys).toBeGreaterThan(0);
+  expect(engine.statistics.counters().evictedKeys).toBeGreaterThan(0);
 });
 
 test("eviction: a lower limit is reached without writes, also with compressed values", async () => {
   const { run, each, limitTo, engine } = await start("allkeys-lru", undefined, { compress: true });
   await each(200, (n) => run("set", `a${n}`, "v".repeat(8000)));
   await engine.checkpoint();
-  const { bytes } = engine.dataSize();
+  const { bytes } = engine.statistics.dataSize();
   const count = Number((await run("dbsize")).slice(1));
   limitTo(bytes / 4);
   // `dataSize` would measure, and so help the eviction.
@@ -292,7 +295,8 @@ test("eviction: values of very different sizes neither empty nor overfill a cach
     await until(() => !engine.busy);
     later(2000);
     expect(await each(5, (n) => run("get", `hot${n}`))).not.toContain("$-1\r\n");
-    if (engine.counters().evictedKeys > 0) sizes.push(engine.dataSize().bytes);
+    if (engine.statistics.counters().evictedKeys > 0)
+      sizes.push(engine.statistics.dataSize().bytes);
   }
   expect(sizes.length).toBeGreaterThan(rounds / 2);
   expect(Math.min(...sizes)).toBeGreaterThan(bytesMax - 2 * largest);
@@ -300,5 +304,5 @@ test("eviction: values of very different sizes neither empty nor overfill a cach
   await settled(bytesMax);
   const lengths = await each(4 * rounds, (n) => run("strlen", `${n >> 2}:${n % 4}`));
   const storedBytes = lengths.reduce((sum, reply) => sum + Number(reply.slice(1)), 0);
-  expect(storedBytes / engine.dataSize().bytes).toBeCloseTo(1, 1);
+  expect(storedBytes / engine.statistics.dataSize().bytes).toBeCloseTo(1, 1);
 });

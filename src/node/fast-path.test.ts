@@ -52,7 +52,7 @@ async function play(scenario: Scenario, deps: NodeDeps, disk: MemoryDisk) {
     () => listening.close(),
   );
   const seen = await scenario(() => openClient(listening.port));
-  return { seen, completed: node.engine.counters().fastPathCommands };
+  return { seen, completed: node.engine.statistics.counters().fastPathCommands };
 }
 
 /** @param completedMin - Commands that the addon must have run. @returns what the clients saw. */

@@ -86,7 +86,7 @@ test("faults: a corrupted record fails only its own reads; SCAN finds the other 
   }
   expect(await node.run("get", "k7")).toBe("$1\r\nv\r\n");
   expect(node.alarms.filter((text) => text.startsWith("record-damaged"))).toHaveLength(1);
-  expect(node.node.engine.counters().corruptedRecords).toBe(1);
+  expect(node.node.engine.statistics.counters().corruptedRecords).toBe(1);
   await node.node.close();
 });
 
@@ -128,7 +128,7 @@ test("faults: large values wait for each other instead of being refused", {
 
 test("faults: INFO counts every key with an expiry, resident or not, flushed or not", async () => {
   const node = await openTestNode(new MemoryDisk());
-  const expires = (): number => node.node.engine.databases()[0]?.expires ?? 0;
+  const expires = (): number => node.node.engine.statistics.databases()[0]?.expires ?? 0;
   const steps: [string, ...string[]][] = [
     ["set", "a", "1", "ex", "1000"],
     ["set", "b", "1", "ex", "1000"],
@@ -355,6 +355,7 @@ test("faults: clients that wait for a busy node are notified when it halts", asy
     Array.from({ length: 40 }, (_, n) => ["set", `k${n}`, value]),
   );
   expect(engine.busy).toBe(true);
+  engine.requestReady();
   disk.fail("write", "EIO", 1, (path) => path.includes("/log/"));
   await until(() => sent.settled() === 40);
   expect(node.node.status().state).toBe("halted");

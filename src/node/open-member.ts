@@ -181,7 +181,7 @@ export class MemberOpening {
     await log.refresh();
     await requireOwnId(node, log);
     await node.cluster?.root.enroll(log.self);
-    if (await hasOtherNodes(replica)) replica.guard.expectOthers();
+    if (await hasOtherNodes(replica)) replica.clockGuard.expectOthers();
     await this.connect(replica, waiting);
     let isShown = false;
     return waiting.entrance(copyFrom, () => {

@@ -5,54 +5,10 @@
  * @module
  */
 
-import { readTimelineRow } from "../backup/timeline-row.ts";
-import { BackupWriter } from "../backup/write/writer.ts";
-import type { Membership } from "../cluster/membership.ts";
-import { listedErasures } from "../key-management/erasure/backups.ts";
-import { startKeyMaintenance } from "../key-management/maintenance.ts";
-import { RedisReplicaService } from "../redis-replicas/service.ts";
 import type { Replica } from "../replica/replica.ts";
-import { prepareScripts } from "../replica/scripts.ts";
-import type { Close } from "./checks.ts";
-import { addSoleGroupJob } from "./sole-group.ts";
 import { watchWork } from "./watched-work.ts";
 
 const pauseMs = 200;
-/** Interval between the ticks of a serving node, in milliseconds. */
-const tickMs = 100;
-
-/** Starts the periodic work of a serving node. @returns a function that stops it. */
-export function beginServing(replica: Replica, membership: Membership | null): Close {
-  const { destination } = replica.node;
-  const unwatch = watchWork(replica.node);
-  // A member has been serving since it began to follow the log.
-  if (membership === null) replica.role.serve();
-  const erasures = (): Buffer[] => listedErasures(replica);
-  const backup = destination === null ? null : new BackupWriter(replica, destination, erasures);
-  if (backup !== null) replica.attachBackup(backup);
-  if (backup === null && typeof readTimelineRow(replica) === "object")
-    replica.node.alarm("backup-missing", "the old backup is unchanged; --backup continues it");
-  const redisReplicas = new RedisReplicaService(replica);
-  replica.attachRedisReplicas(redisReplicas);
-  void prepareScripts(replica);
-  startKeyMaintenance(replica);
-  addSoleGroupJob(replica);
-  const timer = setInterval(() => {
-    membership?.tick();
-    replica.maintenance.tick();
-    backup?.tick();
-    replica.jobs.tick();
-  }, tickMs);
-  timer.unref();
-  return async () => {
-    unwatch();
-    // The final uploads need the timer, even if nothing else keeps the process alive.
-    timer.ref();
-    await redisReplicas.close();
-    await backup?.stop();
-    clearInterval(timer);
-  };
-}
 
 /**
  * Waits for disk space, then runs `complete`, the rest of the startup. Until then the node refuses

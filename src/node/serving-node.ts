@@ -30,7 +30,8 @@ import { NodeAuditKeys } from "./audit-keys.ts";
 import { type Close, closeAll } from "./checks.ts";
 import type { Joined, MemberOpening } from "./open-member.ts";
 import { serveReplicaCalls } from "./peer-calls.ts";
-import { beginServing, completeLater } from "./reads-first.ts";
+import { beginServing } from "./periodic-work.ts";
+import { completeLater } from "./reads-first.ts";
 import { type PastPage, type PastRequest, readPastKeys } from "./restore/past-keys.ts";
 
 /** A node running in this process. */

@@ -40,6 +40,7 @@ test("waiting: writers wait for room, and resume as soon as a flush finishes", {
     const writes = Array.from({ length: 40 }, (_, n) => node.run("set", `b${n % 20}`, large));
     await Promise.all(writes);
     if (engine.busy && !flushed) waited++;
+    if (engine.busy) engine.requestReady();
     let answered = false;
     engine.attach({
       ready() {

@@ -61,7 +61,7 @@ test("watch: removing an already expired key is no change, also in a replay", as
   await until(() => node.node.status().keys.find(({ id }) => id === 1)?.bytes === 0);
   const token = engine.watch(0, Buffer.from("lock"));
   resumeExpiry();
-  await until(() => engine.counters().expiredKeys === 1);
+  await until(() => engine.statistics.counters().expiredKeys === 1);
   expect(await setIf(node, "lock", token)).toBe("*1\r\n+OK\r\n");
   const again = await open(disk.fork({ kind: "dropped" }), clock);
   expect(await node.run("get", "lock")).toBe("$4\r\nmine\r\n");

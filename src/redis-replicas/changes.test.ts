@@ -72,7 +72,7 @@ test("changes: the fast path hides no change", { tags: "addon" }, async () => {
     ["rpush", "l", ...many],
     ["sadd", "s", ...many],
   ]);
-  const completed = (): number => node.node.engine.counters().fastPathCommands;
+  const completed = (): number => node.node.engine.statistics.counters().fastPathCommands;
   for (const line of ["RPUSH l a", "SADD s a", "SREM s a"]) {
     // After a command that it has refused, the addon is skipped for a while.
     const before = completed();

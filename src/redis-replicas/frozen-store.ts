@@ -52,7 +52,7 @@ class CachingCatalog extends NodeKeyCatalog {
 
   /** May also return keys that have expired. */
   override scan(database: number, cursor: bigint, count: number): ScanPage {
-    const { store, source } = this.parts;
+    const { store, recordLoader } = this.parts;
     const { resident, ids } = this.data;
     const physicals = new ByteWriter(2 * count * physicalBytes);
     const add = (physical: Buffer) => physicals.bytes(physical.subarray(0, physicalBytes));
@@ -63,7 +63,7 @@ class CachingCatalog extends NodeKeyCatalog {
       const at = n * physicalBytes;
       if (n % prefetchedRecords === 0)
         store.prefetch(all.subarray(at), Math.min(prefetchedRecords, total - n));
-      const record = source.loadPhysical(all, at);
+      const record = recordLoader.loadPhysical(all, at);
       if (record === null) continue;
       keys.push(Buffer.from(record.buffer.subarray(record.keyStart, record.valueStart)));
       if (resident.bytes < cacheBytes) resident.adopt(record);
@@ -96,9 +96,9 @@ export class FrozenStore {
     if (!equalBytes(store.durable.logDigest, place.logDigest))
       throw new StrongroomError("REDIS_REPLICA_FAILED", "the snapshot's files were replaced");
     const keys = keystore.physicalKeys(place.indexKeyId, group);
-    const source = new RecordLoader(store, keys, () => {});
-    const catalog = new CachingCatalog({ store, source, keys });
-    const resident = new ResidentSet(source, random.secret(4, "hash-seed").readInt32BE());
+    const recordLoader = new RecordLoader(store, keys, () => {});
+    const catalog = new CachingCatalog({ store, recordLoader, keys });
+    const resident = new ResidentSet(recordLoader, random.secret(4, "hash-seed").readInt32BE());
     resident.pages.keptBytesMax = cacheBytes;
     this.store = store;
     this.keys = keys;

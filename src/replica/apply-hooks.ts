@@ -56,7 +56,7 @@ export class ApplyHooks implements ApplyObserver {
   get fetch(): ((payload: Buffer) => Promise<void>) | null {
     const { store, engine } = this.replica;
     return store.isCold
-      ? (payload) => fetchForEntry(store.fetcher, engine.cold.named, payload)
+      ? (payload) => fetchForEntry(store.fetcher, engine.coldReads.named, payload)
       : null;
   }
 

@@ -32,12 +32,12 @@ type WarmupParts = Pick<
 
 export class CacheWarmup {
   private readonly replica: WarmupParts;
-  private readonly source: RecordLoader;
+  private readonly recordLoader: RecordLoader;
   private hasUnreadable = false;
 
-  constructor(replica: WarmupParts, source: RecordLoader) {
+  constructor(replica: WarmupParts, recordLoader: RecordLoader) {
     this.replica = replica;
-    this.source = source;
+    this.recordLoader = recordLoader;
   }
 
   /** Adds the job, which runs on the leader and on followers. */
@@ -128,7 +128,7 @@ export class CacheWarmup {
       prefetchFrom(store, physicals, n);
       try {
         // Expired keys are loaded too, because the time of a log entry may be earlier.
-        const record = this.source.loadPhysical(physical, 0);
+        const record = this.recordLoader.loadPhysical(physical, 0);
         if (record === null) continue;
         bytes += record.valueEnd - record.keyStart;
         if (databases.isLive(record.keyspace)) databases.resident.adopt(record);

@@ -39,10 +39,10 @@ export function describeFailure(failure: Failure, blocks: CommandBlocks): string
  */
 export async function reportDrop(
   node: NodeContext,
-  guard: EntryGuard,
+  entryGuard: EntryGuard,
   blocks: CommandBlocks,
 ): Promise<void> {
-  const failure = guard.dropped;
+  const failure = entryGuard.dropped;
   if (failure === null) return;
   const { index, command, cause } = failure;
   const user = blocks.userOf(failure.user);
@@ -51,7 +51,7 @@ export async function reportDrop(
   node.audit.note({ event: "node", what: "drop-entry", ...blamed(user), detail });
   // If the log refuses the write, the only consequence is that this drop is not counted.
   const blockMs = user === null ? 0 : await blocks.countDrop(command, user).catch(() => 0);
-  guard.dropped = null;
+  entryGuard.dropped = null;
   reportBlock(node, command, user, blockMs, detail);
 }
 

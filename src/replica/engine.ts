@@ -1,68 +1,84 @@
 /**
- * Runs the commands from connections and from the library on one group. Writes go to the proposer,
- * and reads to `read/read-runner.ts`. Memory is limited here, before commands are accepted, because
- * an entry that is already in the log must be applied. The engine knows no command by name: what
- * distinguishes one is declared in its `CommandSpec`.
+ * The interface of one replica to its front ends, such as Redis connections and the library. It
+ * creates the parts that serve commands, passes each command to one of them, and keeps the cache
+ * within its limit. It knows no command by name: what distinguishes one is in its `CommandSpec`.
+ *
+ * ```
+ * write, exec ──► prepare/submit.ts ──► propose/proposer.ts ──► log ──► apply/apply-loop.ts
+ *                                                                               │
+ * read, exec without writes ──► read/read-runner.ts ──► reply ◄── reply/batch-replies.ts
+ * ```
+ *
+ * What becomes of a write depends on the state of the replica (`api/replica-state.ts`):
+ *
+ * | State                       | A new write                                                  |
+ * |-----------------------------|--------------------------------------------------------------|
+ * | leading                     | is proposed, but should wait in its front end while `busy`   |
+ * | taking over                 | joins a batch, which is held until the node has registered   |
+ * | following, or handing over  | is refused at once, with CLUSTERDOWN                         |
+ * | a halted or stopping leader | joins a batch, which the proposer fails with the reason      |
+ *
+ * Invariants:
+ *
+ * 1. A write gets one reply and one call of `Client.completed`, unless it throws or is `waiting`,
+ *    in which case it has had no effect. See `WriteOutcome`.
+ * 2. Every limit is enforced before a write is proposed, because a logged entry must be applied.
+ * 3. The proposed writes of one client are answered in order. A front end puts its reads and its
+ *    refused writes between them.
+ * 4. A read sees only applied entries, so it never returns a write that the log has not confirmed.
+ *
+ * Example: APPEND needs a value that is only on disk. The preload stops at that record, worker
+ * threads start to fetch it, and `write` returns `waiting`. The client gets no reply yet, and its
+ * later commands wait too, while other clients are served. On `DiskWait.resume`, the front end
+ * submits the command again, with all checks. It is then normally proposed, and the client sees
+ * only a delay. If the record is corrupted, `write` throws, the client gets
+ * `ERR [NODE_RECORD_NEEDED] …`, nothing is logged, and the node continues. In the apply loop, the
+ * same record would halt the node.
  * @module
  */
 
-import { StrongroomError } from "../base/errors.ts";
-import { entryBytesFor } from "../base/memory-budget.ts";
-import { transactionCode } from "../formats/codec/batch.ts";
 import type { Reply } from "../resp/reply.ts";
 import type { UserDirectory } from "../state/acl/directory.ts";
 import type { Args } from "../state/commands/args.ts";
 import { type CommandSpec, isWrite } from "../state/commands/command.ts";
-import { transactionRefused } from "../state/commands/errors.ts";
-import { loggedArgs } from "../state/commands/scripting/limits.ts";
-import { countScripts } from "../state/commands/scripting/stored-scripts.ts";
-import { noSubscribers } from "../state/commands/scripting/subscribers.ts";
+import type { Spent } from "../state/keyspace/budget.ts";
 import { CommandError } from "../state/keyspace/errors.ts";
 import type { RequestLimits } from "../state/keyspace/memory-limits.ts";
 import type { AccessPolicy } from "../state/keyspace/resident/access.ts";
 import type { StateMachine } from "../state/machine/machine.ts";
 import type { ReplicatedLog } from "../storage/log/log.ts";
 import type { Store } from "../storage/store/store.ts";
-import { type Activity, type CommandIdentity, workKind } from "./api/activity.ts";
+import type { Activity, CommandIdentity } from "./api/activity.ts";
 import type { NodeStatus } from "./api/api.ts";
 import type { DiskWait } from "./api/disk-wait.ts";
 import type {
   Client,
-  DatabaseInfo,
-  DataFigures,
   Engine,
-  EngineCounters,
   EngineObserver,
   EngineSettings,
+  EngineStatistics,
   KnownState,
   QueuedCommand,
   Requester,
-  SaveStatus,
-  ScriptStats,
   WatchScope,
   WatchToken,
+  WriteOutcome,
 } from "./api/engine-api.ts";
 import type { Observers } from "./api/observers.ts";
 import type { RedisReplicas } from "./api/redis-replicas-api.ts";
 import type { UserBarrier } from "./api/user-barrier.ts";
+import { Backpressure } from "./backpressure.ts";
 import type { CommandProbe } from "./counters/latency-probe.ts";
 import type { MemoryLimit } from "./eviction/memory-limit.ts";
 import { FastRequests } from "./fast-requests.ts";
 import { type Flusher, fullShare } from "./flush/flusher.ts";
-import {
-  type AdmissionDeps,
-  admitTransaction,
-  admitWrite,
-  commandErrorOf,
-  refuseBlocked,
-  refuseOversized,
-} from "./prepare/admission.ts";
+import type { AdmissionDeps } from "./prepare/admission.ts";
 import { ColdReads } from "./prepare/cold-reads.ts";
 import { WritePreloader } from "./prepare/preload.ts";
+import { WriteSubmitter } from "./prepare/submit.ts";
 import type { Proposer } from "./propose/proposer.ts";
 import { ReadRunner, type ReadRunnerDeps } from "./read/read-runner.ts";
 import { type Token, watchInterrupted } from "./read/watched-keys.ts";
-import type { ExpiryCycle } from "./records/active-expiry.ts";
 import type { RecordLoader } from "./records/record-loader.ts";
 import { BlockedClients } from "./reply/blocked-clients.ts";
 import { KeyEventQueue } from "./reply/key-events.ts";
@@ -72,13 +88,7 @@ import { copyKnown } from "./shared/known-state.ts";
 import { NodeUsers, type UserReplica } from "./shared/node-users.ts";
 import { ReplicatedUsers } from "./shared/replicated-users.ts";
 import { ReplicatedSettings } from "./shared/shared-settings.ts";
-import { saveStatus } from "./status.ts";
 import { WatchedTransaction } from "./watched-transaction.ts";
-
-/** Writes wait when more than this many proposed bytes are not yet durable. */
-const proposedBytesMax = 32 << 20;
-/** That could be over a million short writes, which would delay a handover for many seconds. */
-const proposedWritesMax = 100_000;
 
 /** Units of read and dry-run work after which the engine yields to other clients (about 0.1 s). */
 const turnUnitsMax = 20_000_000;
@@ -89,16 +99,14 @@ const turnUnitsMax = 20_000_000;
  */
 const keptShare = 5 / 4;
 
-const transaction: CommandIdentity = { name: "exec", code: transactionCode };
-
 interface EngineDeps extends AdmissionDeps, ReadRunnerDeps {
   readonly machine: StateMachine;
   readonly proposer: Proposer;
   readonly flusher: Flusher;
   readonly log: ReplicatedLog;
   readonly store: Store;
-  readonly source: RecordLoader;
-  readonly expiry: ExpiryCycle;
+  readonly recordLoader: RecordLoader;
+  readonly statistics: EngineStatistics;
   readonly memory: MemoryLimit;
   readonly settings: EngineSettings & RequestLimits & { readonly readMsMax: number };
   /** See `Replica.notePosition`. */
@@ -130,17 +138,16 @@ export class GroupEngine implements Engine {
   readonly blocked: BlockedClients;
   private readonly deps: EngineDeps;
   readonly reads: ReadRunner;
-  private readonly loader: WritePreloader;
-  readonly cold: ColdReads;
+  private readonly preloader: WritePreloader;
+  private readonly submitter: WriteSubmitter;
+  private readonly backpressure: Backpressure;
+  readonly coldReads: ColdReads;
+  readonly statistics: EngineStatistics;
   readonly fastPath: FastRequests | null;
   /** The portion of `--cache-bytes` that is assigned to the resident set. */
   private residentMax = 0;
-  /** True if a connection is waiting for `ready`. */
-  private awaited = false;
   /** What the previous replica knew. */
   private lastKnown: KnownState | null = null;
-  /** Counter values at the last CONFIG RESETSTAT. */
-  private before = { hits: 0, misses: 0, expired: 0, evicted: 0, limited: 0 };
 
   constructor(deps: EngineDeps) {
     this.deps = deps;
@@ -161,32 +168,32 @@ export class GroupEngine implements Engine {
     this.probe = deps.probe;
     this.observers = deps.observers;
     this.activity = deps.activity;
-    this.blocked = new BlockedClients(deps.proposer);
-    this.keyEvents = new KeyEventQueue(deps.machine.databases, deps.observers);
-    this.keyEvents.bytesMax = this.memoryLimits.temporaryMax;
-    const { databases, waiting } = deps.machine;
-    this.cold = new ColdReads(databases, deps.store, deps.source, this.keyEvents);
-    const { scripts, proposer } = deps;
-    this.reads = new ReadRunner(deps, this.cold, this.keyEvents, {
-      trim: () => this.trim(),
+    this.statistics = deps.statistics;
+    this.backpressure = new Backpressure(deps);
+    const { scripts, proposer, settings } = deps;
+    const { databases, waiting, fastPath } = deps.machine;
+    this.blocked = new BlockedClients(proposer);
+    this.keyEvents = new KeyEventQueue(databases, deps.observers, settings.memory.temporaryMax);
+    this.coldReads = new ColdReads(databases, deps.store, deps.recordLoader, this.keyEvents);
+    const trim = (): void => this.trim();
+    this.reads = new ReadRunner(deps, this.coldReads, this.keyEvents, {
+      trim,
       turnEnded: () => {
-        this.loader.turnUnits = 0;
+        this.preloader.turnUnits = 0;
       },
     });
-    this.loader = new WritePreloader(
+    this.preloader = new WritePreloader(
       databases,
       this.reads.contexts,
       proposer,
       waiting.queue,
       scripts,
+      settings,
       deps.clock,
     );
-    this.loader.limits = deps.settings;
-    // Admission precedes the check for a blocked command, whose dry run may crash the node.
-    deps.memory.growsValue = (...write) =>
-      deps.blocks.mayBlock || this.loader.growsValue(...write, this.reads.readTime);
-    const { fastPath } = deps.machine;
-    this.fastPath = fastPath && new FastRequests(fastPath, deps, this.loader, this.reads);
+    const { preloader, coldReads, reads, blocked } = this;
+    this.submitter = new WriteSubmitter(deps, { preloader, coldReads, reads, blocked, trim });
+    this.fastPath = fastPath && new FastRequests(fastPath, deps, preloader, reads);
   }
 
   /**
@@ -199,16 +206,11 @@ export class GroupEngine implements Engine {
     this.nodeUsers = former?.nodeUsers ?? new NodeUsers(replica, shared);
     this.userBarrier = this.nodeUsers;
     this.users = this.nodeUsers.directory;
-    this.users.hasCommand = (name) => this.deps.hasCommand({ name });
-    this.users.onChange = (name) => {
-      for (const observer of observers.all) observer.userChanged?.(name);
-    };
     observers.onChange = () => {
       this.keyEvents.select();
-      this.loader.renames = this.reads.inner.renames = observers.renames;
       const live = observers.all.find(({ subscribers }) => subscribers)?.subscribers ?? null;
-      this.loader.channels.live = live;
-      this.reads.inner.subscribers = live ?? noSubscribers;
+      this.preloader.useFrontEnds(observers.renames, live);
+      this.reads.useFrontEnds(observers.renames, live);
     };
     observers.onChange();
     if (former === undefined) return;
@@ -261,117 +263,23 @@ export class GroupEngine implements Engine {
     args: Args,
     user: string | null = null,
     wait?: DiskWait,
-  ): void {
-    const outer = this.activity.enterCommand(workKind.dryRun, spec, client.userName);
-    try {
-      this.writeOne(client, spec, db, args, user, wait);
-    } finally {
-      this.activity.leave(outer);
-    }
+  ): WriteOutcome {
+    return this.submitter.write(client, spec, db, args, user, wait);
   }
 
-  private writeOne(
-    client: Client,
-    spec: CommandSpec,
-    db: number,
-    args: Args,
-    user: string | null,
-    wait?: DiskWait,
-  ): void {
-    admitWrite(this.deps, spec, db, args);
-    refuseOversized(args, entryBytesFor(this.memoryLimits.valueBytesMax));
-    if (this.deps.blocks.mayBlock) refuseBlocked(this.deps.blocks, spec.code, client, "ERR ");
-    const parsed = spec.parse(args);
-    const { search } = this.deps;
-    if (spec.changesIndexes && search.takesChange(client, spec, db, args, user, wait)) return;
-    if (!search.admitsWrite(spec, db, args, wait)) return;
-    if (spec.runsScripts) this.beginScripts(user, "");
-    const isReading =
-      spec.preload.readsNothing?.(parsed) !== true &&
-      this.proposes &&
-      !this.loader.skips(spec, parsed, args);
-    if (isReading && !this.load(spec, parsed, db, args, wait)) return;
-    if (spec.runsScripts) this.deps.proposer.expect(0, this.deps.machine.budget.scriptUnits);
-    if (spec.audited !== undefined) this.deps.proposer.audits({ spec, db });
-    const logged = this.loggedArgs(client, spec, args, user);
-    if (spec.waits === undefined) this.deps.proposer.write(client, spec.code, db, logged);
-    else this.blocked.submit(client, spec, db, args);
-  }
-
-  /** Loads the records for a write. @returns false if the client must wait for the disk. */
-  private load(spec: CommandSpec, parsed: unknown, db: number, args: Args, wait?: DiskWait) {
-    const { cold, loader } = this;
-    const { turnUnits } = loader;
-    let hasLoaded = false;
-    if (wait !== undefined) cold.begin(wait);
-    try {
-      hasLoaded = loader.load(spec, parsed, db, args, this.reads.readTime);
-    } catch (error) {
-      if (wait === undefined || !cold.hasMissed) throw this.ended(wait, error);
-      return this.park(wait, loader.turnUnits - turnUnits, [{ spec, db, args }]);
-    }
-    if (wait !== undefined) cold.end(wait);
-    if (hasLoaded) this.trim();
-    return true;
-  }
-
-  /** Finishes a command's last attempt. @returns its error. */
-  private ended(wait: DiskWait | undefined, error: unknown): unknown {
-    if (wait !== undefined) this.cold.end(wait);
-    return error;
-  }
-
-  private park(...attempt: Parameters<ColdReads["park"]>): false {
-    this.cold.park(...attempt);
-    this.trim();
-    return false;
-  }
-
-  /** @param prefix - Precedes the error if the user's scripts are refused. */
-  private beginScripts(user: string | null, prefix: string): void {
-    if (user !== null && this.reads.inner.permissions.exposesDocumentsTo(user))
-      throw commandErrorOf(new StrongroomError("SCRIPT_NEEDS_UPGRADE"), `${prefix}NOPERM `);
-    this.loader.user = user;
-    this.loader.channels.beginRequest();
-    const { machine, catalog } = this.deps;
-    // A dry run may happen between the commands of an entry, so each script in the entry sets this
-    // again.
-    machine.databases.scriptCatalog.indexRecords = catalog.indexRecords;
-  }
-
-  /** Adds the arguments that only the log entry has. */
-  private loggedArgs(
-    { lacksReplicas }: Client,
-    spec: CommandSpec,
-    args: Args,
-    user: string | null,
-  ): Args {
-    if (!spec.runsScripts && !spec.logsUser) return args;
-    const { indexRecords } = this.deps.catalog;
-    const isOutOfMemory = this.isOutOfMemory || this.deps.memory.index.isExhausted;
-    const subscribers = this.loader.channels.forEntry(args);
-    const { renames } = this.observers;
-    const limits = { indexRecords, user, lacksReplicas, isOutOfMemory, subscribers, renames };
-    return loggedArgs(spec, args, limits);
+  /** See `WritePreloader.growsValue`. The memory limit asks this while it admits a write. */
+  growsValue(spec: CommandSpec, db: number, args: Args, spent: Spent): boolean {
+    // Admission precedes the check for a blocked command, whose dry run may crash the node.
+    if (this.deps.blocks.mayBlock) return true;
+    return this.preloader.growsValue(spec, db, args, spent, this.reads.readTime);
   }
 
   get isOutOfMemory(): boolean {
     return this.deps.memory.isExceeded;
   }
 
-  dataSize(): DataFigures {
-    const { memory, store, machine } = this.deps;
-    return {
-      bytes: memory.size.estimate(),
-      peakBytes: memory.size.peakBytes,
-      indexBytes: store.indexBytes,
-      index: memory.index.usage,
-      isCached: machine.databases.resident.holds === "all",
-    };
-  }
-
   get isTurnLong(): boolean {
-    return this.reads.turnUnits + this.loader.turnUnits > turnUnitsMax;
+    return this.reads.turnUnits + this.preloader.turnUnits > turnUnitsMax;
   }
 
   nextTurn(): Promise<void> {
@@ -382,17 +290,10 @@ export class GroupEngine implements Engine {
     this.reads.noteProgress();
   }
 
-  /**
-   * False after a halt, when nothing more is proposed and every write gets the reason as its reply.
-   * A full disk does not count, because it may have space again by the time the write is proposed.
-   */
-  private get proposes(): boolean {
-    return this.deps.state.haltedBy === null;
-  }
-
   blockOf(command: CommandIdentity, userName: string): string | null {
     // A halted node may be unable to read the blocks, and must still answer INFO.
-    const refusal = this.proposes ? this.deps.blocks.refusalFor(command, userName) : null;
+    if (this.deps.state.haltedBy !== null) return null;
+    const refusal = this.deps.blocks.refusalFor(command, userName);
     return refusal === null ? null : `ERR ${refusal.explain()}`;
   }
 
@@ -449,7 +350,7 @@ export class GroupEngine implements Engine {
     const { resident, ids } = machine.databases;
     const { residentMax } = this;
     const { bytes } = resident;
-    this.loader.hasRoom = bytes <= residentMax;
+    this.preloader.hasRoom = bytes <= residentMax;
     if (bytes <= residentMax) return;
     // Pending writes rely on resident pages. Later ones will not, so the delay lasts only
     // milliseconds.
@@ -471,38 +372,19 @@ export class GroupEngine implements Engine {
     this.updateLimit();
     this.trim();
     this.deps.memory.step();
-    const { observers } = this;
-    if (observers.deferred.length > 0 && !this.mustDefer(true)) observers.resumeDeferred();
-    if (!this.awaited || this.overloaded()) return;
-    this.awaited = false;
-    for (const observer of observers.all) observer.ready?.();
-  }
-
-  defersWrite(resume: () => void, ignoresHolds: boolean): boolean {
-    const defers = this.mustDefer(ignoresHolds);
-    if (defers) this.observers.deferred.push(resume);
-    return defers;
-  }
-
-  /** A write that will be refused anyway does not wait. */
-  private mustDefer(ignoresHolds: boolean): boolean {
-    if (this.deps.proposer.refusing !== null) return false;
-    return this.overloaded() || (!ignoresHolds && this.observers.isHeld);
+    this.backpressure.lift();
   }
 
   get busy(): boolean {
-    const overloaded = this.overloaded();
-    if (overloaded) this.awaited = true;
-    return overloaded;
+    return this.backpressure.isOn;
   }
 
-  private overloaded(): boolean {
-    const { proposer, flusher, space, sharedSpace } = this.deps;
-    if (sharedSpace.holds() || proposer.bytes > proposedBytesMax) return true;
-    if (proposer.writes > proposedWritesMax) return true;
-    if (proposer.refusing !== null) return false;
-    if (space.isShort) return space.backpressure;
-    return flusher.full || space.backpressure || this.deps.memory.holdsWriters;
+  requestReady(): void {
+    this.backpressure.requestReady();
+  }
+
+  deferIfBusy(resume: () => void, ignoresHolds: boolean): boolean {
+    return this.backpressure.deferIfOn(resume, ignoresHolds);
   }
 
   mayRead(client: Client): boolean {
@@ -521,32 +403,36 @@ export class GroupEngine implements Engine {
     commands: readonly QueuedCommand[],
     watches: readonly WatchToken[],
     wait?: DiskWait,
-  ): void {
+  ): WriteOutcome {
     const tokens = watches as readonly Token[];
-    if (!commands.some(({ spec }) => isWrite(spec))) {
-      this.reads.exec(client, commands, tokens, wait);
-      return;
-    }
-    const guard = tokens.length === 0 ? null : this.guardFor(client, commands, tokens);
-    this.writeTransaction(client, commands, guard, wait);
+    if (!commands.some(({ spec }) => isWrite(spec)))
+      return this.reads.exec(client, commands, tokens, wait);
+    const watched = tokens.length === 0 ? null : this.watchedTransaction(client, commands, tokens);
+    return this.submitter.transaction(client, commands, watched, wait);
   }
 
-  private guardFor(client: Client, commands: readonly QueuedCommand[], tokens: readonly Token[]) {
+  /** Creates a transaction that submits itself again if its conditions fail without a change. */
+  private watchedTransaction(
+    client: Client,
+    commands: readonly QueuedCommand[],
+    tokens: readonly Token[],
+  ): WatchedTransaction {
     const { table } = this.slots;
     const repeat = (): void => {
-      if (this.defersWrite(repeat, false)) return;
+      if (this.deferIfBusy(repeat, false)) return;
       try {
         // The front end has checked the commands against the slots that the group had at the time.
         const hasLostSlot = this.slots.table?.some((owns, slot) => !owns && table?.[slot] !== 0);
         if (hasLostSlot === true || this.deps.state.clientRefusal !== null)
           throw watchInterrupted();
-        this.writeTransaction(client, commands, guard);
+        this.submitter.transaction(client, commands, watched);
       } catch (error) {
         this.failTransaction(client, error);
       }
     };
-    const guard = new WatchedTransaction(this.reads.watched, tokens, () => this.deps.defer(repeat));
-    return guard;
+    const repeatLater = (): void => this.deps.defer(repeat);
+    const watched = new WatchedTransaction(this.reads.watched, tokens, repeatLater);
+    return watched;
   }
 
   private failTransaction(client: Client, error: unknown): void {
@@ -555,79 +441,6 @@ export class GroupEngine implements Engine {
     client.failed?.(null, text);
     if (!client.closed) client.reply.error(text);
     client.completed(1);
-  }
-
-  private writeTransaction(
-    client: Client,
-    commands: readonly QueuedCommand[],
-    guard: WatchedTransaction | null,
-    wait?: DiskWait,
-  ): void {
-    const outer = this.activity.enterCommand(workKind.dryRun, transaction, client.userName);
-    try {
-      this.writeMany(client, commands, guard, wait);
-    } finally {
-      this.activity.leave(outer);
-    }
-  }
-
-  /** The equivalent of `write` for a transaction. */
-  private writeMany(
-    client: Client,
-    commands: readonly QueuedCommand[],
-    guard: WatchedTransaction | null,
-    wait?: DiskWait,
-  ): void {
-    const watches = guard?.watches ?? [];
-    admitTransaction(this.deps, commands);
-    if (!this.deps.search.admitsTransaction(commands, wait)) return;
-    if (this.deps.blocks.mayBlock)
-      for (const code of [transactionCode, ...commands.map(({ spec }) => spec?.code ?? 0)])
-        refuseBlocked(this.deps.blocks, code, client, transactionRefused);
-    if (wait !== undefined && !this.reads.hasRecords(client, commands, watches, wait)) return;
-    if (this.proposes) {
-      if (guard !== null && !this.placeWatched(client, guard, wait)) return;
-      if (commands.some(({ spec }) => spec?.runsScripts))
-        this.beginScripts(commands[0]?.user ?? null, transactionRefused);
-      if (!this.loadMany(commands, watches, wait)) return;
-    }
-    const logged = commands.map((command) => {
-      const { spec, args, user = null } = command;
-      const logged = spec === null ? args : this.loggedArgs(client, spec, args, user);
-      return logged === args ? command : { ...command, logged };
-    });
-    this.deps.proposer.transaction(client, logged, guard);
-  }
-
-  /** @returns false if a watched key has already changed, in which case the client is answered. */
-  private placeWatched(client: Client, guard: WatchedTransaction, wait?: DiskWait): boolean {
-    const { proposer } = this.deps;
-    if (guard.holds()) {
-      if (proposer.swapping > 0) guard.awaitPendingWrites();
-      proposer.place(guard.placement);
-      return true;
-    }
-    if (wait !== undefined) wait.rounds = wait.units = 0;
-    if (!client.closed) client.reply.nilArray();
-    client.endsTransaction?.();
-    client.completed(1);
-    return false;
-  }
-
-  /** The equivalent of `load` for a transaction. */
-  private loadMany(commands: readonly QueuedCommand[], watches: readonly Token[], wait?: DiskWait) {
-    const { cold, loader } = this;
-    const { turnUnits } = loader;
-    if (wait !== undefined) cold.begin(wait);
-    try {
-      loader.loadMany(commands, watches, this.reads.readTime);
-    } catch (error) {
-      if (wait === undefined || !cold.hasMissed) throw this.ended(wait, error);
-      return this.park(wait, loader.turnUnits - turnUnits, commands, watches);
-    }
-    if (wait !== undefined) cold.end(wait);
-    this.trim();
-    return true;
   }
 
   watch(db: number, key: Uint8Array, scope: WatchScope = "value"): WatchToken {
@@ -640,44 +453,6 @@ export class GroupEngine implements Engine {
 
   get redisReplicas(): RedisReplicas | null {
     return this.deps.redisReplicas();
-  }
-
-  counters(): EngineCounters {
-    const { machine } = this.deps;
-    const { limited, stalePercent } = this.deps.expiry;
-    return {
-      expiredKeys: machine.expiredKeys - this.before.expired,
-      expiredFields: machine.databases.timedHashes.expiredFields,
-      evictedKeys: machine.evictedKeys - this.before.evicted,
-      stalePercent,
-      expiryLimited: limited - this.before.limited,
-      corruptedRecords: this.deps.source.corruptedRecords,
-      fastPathCommands: machine.fastPath?.completed ?? 0,
-      keyspaceHits: machine.databases.hits - this.before.hits,
-      keyspaceMisses: machine.databases.misses - this.before.misses,
-    };
-  }
-
-  resetCounters(): void {
-    const { machine, expiry } = this.deps;
-    const { hits, misses } = machine.databases;
-    machine.databases.timedHashes.expiredFields = 0;
-    const { expiredKeys: expired, evictedKeys: evicted } = machine;
-    this.before = { hits, misses, expired, evicted, limited: expiry.limited };
-  }
-
-  databases(): DatabaseInfo[] {
-    const { machine, catalog, expiry } = this.deps;
-    return catalog.totals().map(({ db, keys, expires }) => {
-      const lifetimeMs = expires === 0 ? 0 : expiry.lifetimes.of(machine.databases.ids[db]);
-      return { db, keys, expires, lifetimeMs };
-    });
-  }
-
-  scripts(): ScriptStats {
-    const { machine, scripts } = this.deps;
-    machine.databases.beginCommand(true);
-    return { ...countScripts(machine.databases), memory: scripts.memory };
   }
 
   async checkpoint(): Promise<void> {
@@ -693,12 +468,8 @@ export class GroupEngine implements Engine {
     return this.deps.log;
   }
 
-  saves(): SaveStatus {
-    return saveStatus(this.deps);
-  }
-
   get timeMs(): number {
-    return this.deps.clock.guard.timeMs;
+    return this.deps.clock.clockGuard.timeMs;
   }
 
   get lastCheckpointMs(): number {

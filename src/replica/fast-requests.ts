@@ -40,7 +40,7 @@ export class FastRequests implements FastPathApi, EncodedWrites {
   readonly scanned: ScannedCommands;
   private readonly path: FastPath;
   private readonly deps: FastRequestsDeps;
-  private readonly loader: Pick<WritePreloader, "residency">;
+  private readonly preloader: Pick<WritePreloader, "residency">;
   private readonly reads: Reads;
   /** The scanned command with which the current `write` begins. */
   private firstWrite = 0;
@@ -48,13 +48,13 @@ export class FastRequests implements FastPathApi, EncodedWrites {
   constructor(
     path: FastPath,
     deps: FastRequestsDeps,
-    loader: Pick<WritePreloader, "residency">,
+    preloader: Pick<WritePreloader, "residency">,
     reads: Reads,
   ) {
     this.path = path;
     this.scanned = path.scanned;
     this.deps = deps;
-    this.loader = loader;
+    this.preloader = preloader;
     this.reads = reads;
   }
 
@@ -108,7 +108,7 @@ export class FastRequests implements FastPathApi, EncodedWrites {
     // A command is shorter in the log than in RESP.
     const bytes = scanned.offsetOf(end) - scanned.offsetOf(from);
     if (sharedSpace.refusalOf(bytes) !== null || !space.admits(bytes, false)) return 0;
-    const { residency } = this.loader;
+    const { residency } = this.preloader;
     const done = path.encode(db, from, end, residency, proposer.reserve(bytes));
     if (done === 0) return 0;
     if (path.readingWrites > 0) {
@@ -116,7 +116,7 @@ export class FastRequests implements FastPathApi, EncodedWrites {
       proposer.changeEstimate.bytes += isEstimated
         ? path.readingWrites * valueBytesMax
         : path.valueBytes;
-      if (residency !== "keys") proposer.keeps();
+      if (residency !== "keys") proposer.keepPages();
     }
     this.firstWrite = from;
     proposer.wroteEncoded(client, done, path.outputEnd, this);

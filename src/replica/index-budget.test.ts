@@ -43,7 +43,7 @@ async function fill({ run, node }: TestNode, prefix: string, count: number): Pro
   return count;
 }
 
-const usage = ({ node }: TestNode) => node.engine.dataSize().index;
+const usage = ({ node }: TestNode) => node.engine.statistics.dataSize().index;
 
 function evictWith({ node }: TestNode, name: string, bytesMax = 1 << 30): void {
   node.engine.setAccessPolicy({ ...defaultPolicy, name, bytesMax });
@@ -328,7 +328,7 @@ test("index budget: the cache shrinks as the index grows, and recovers", async (
   const before = limit();
   await fill(opened, "a", 2000);
   await opened.node.engine.checkpoint();
-  expect(limit()).toBeLessThan(before - opened.node.engine.dataSize().indexBytes);
+  expect(limit()).toBeLessThan(before - opened.node.engine.statistics.dataSize().indexBytes);
   await opened.run("flushall");
   await opened.node.engine.checkpoint();
   await until(() => limit() === before);

@@ -60,8 +60,8 @@ export class Maintenance {
 
   /** True while this node is the leader, and its own proposals reach the log. */
   get canPropose(): boolean {
-    const { state, proposer, guard } = this.replica;
-    return state.isLeading && proposer.refusing === null && guard.sound;
+    const { state, proposer, clockGuard } = this.replica;
+    return state.isLeading && proposer.refusing === null && clockGuard.sound;
   }
 
   /** Call a few times per second. */
@@ -128,11 +128,11 @@ export class Maintenance {
 
   /** Expires keys. An idle node also commits the time, for the clock check of its next start. */
   private keepTime(): void {
-    const { machine, proposer, guard } = this.replica;
+    const { machine, proposer, clockGuard } = this.replica;
     // Expired keys that have already been proposed would be found again on every tick.
-    if (proposer.refusing !== null || proposer.expiring > 0 || !guard.sound) return;
+    if (proposer.refusing !== null || proposer.expiring > 0 || !clockGuard.sound) return;
     if (this.sharedSpace.isShort) return;
-    const now = Math.max(machine.timeMs, guard.nowMs());
+    const now = Math.max(machine.timeMs, clockGuard.nowMs());
     if (!this.expiry.busy) this.expire(now);
     if (now - machine.timeMs >= idleMsMax && proposer.bytes === 0) this.commitTime();
   }
@@ -148,9 +148,9 @@ export class Maintenance {
    * @returns false if it cannot write.
    */
   async deleteExpired(): Promise<boolean> {
-    const { machine, proposer, guard, node } = this.replica;
+    const { machine, proposer, clockGuard, node } = this.replica;
     if (!this.canPropose) return false;
-    for (const _ of this.expiry.pass(Math.max(machine.timeMs, guard.nowMs()))) {
+    for (const _ of this.expiry.pass(Math.max(machine.timeMs, clockGuard.nowMs()))) {
       await node.scheduler.yieldNow();
       while (proposer.expiring > 0 && this.canPropose) await node.scheduler.delay(1);
       if (!this.canPropose) return false;
@@ -161,19 +161,19 @@ export class Maintenance {
   /** Repeats active expiry until a step finds only a few keys. */
   private expire(nowMs: number): void {
     const { expiry } = this;
-    const { guard, node, proposer, state, jobs } = this.replica;
-    const begin = guard.monotonicMs();
+    const { clockGuard, node, proposer, state, jobs } = this.replica;
+    const begin = clockGuard.monotonicMs();
     const isBlocked = this.blocks.refusalOf(expireCode) ?? this.blocks.refusalOf(expireFieldsCode);
     if (node.observers.pauseExpiry || isBlocked !== null) expiry.busy = false;
     // Keys that have already been proposed would be found again.
     else if (proposer.expiring === 0) jobs.step("active-expiry", () => expiry.step(nowMs));
-    const ms = guard.monotonicMs() - begin;
+    const ms = clockGuard.monotonicMs() - begin;
     node.probe.measured("expire-cycle", ms);
     if (!expiry.busy) return;
     void node.scheduler.delay(Math.max(pauseMsMin, ms * pauseFactor)).then(() => {
-      const stopped = !state.isServing || proposer.refusing !== null || !guard.sound;
+      const stopped = !state.isServing || proposer.refusing !== null || !clockGuard.sound;
       if (stopped || this.sharedSpace.isShort) expiry.busy = false;
-      else this.expire(Math.max(this.replica.machine.timeMs, guard.nowMs()));
+      else this.expire(Math.max(this.replica.machine.timeMs, clockGuard.nowMs()));
     });
   }
 }

@@ -131,7 +131,7 @@ export function metricsOf(group: Replica): NodeMetrics {
     batches: proposer.batches,
     // Counting may require disk reads, and most callers do not need the count.
     get databases() {
-      return engine.databases();
+      return engine.statistics.databases();
     },
     prepareCounts: () => engine.reads.listings.prepareCounts(),
     disk: space.usage,

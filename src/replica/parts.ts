@@ -66,7 +66,7 @@ export interface ReplicaParts {
   readonly reclaimer: PageReclaimer;
   readonly erasures: ErasureRows;
   /** The clock for new entries. */
-  readonly guard: ClockGuard;
+  readonly clockGuard: ClockGuard;
   /** True if the group uses queues. */
   readonly hasQueues: boolean;
   /** The reason why a write would currently be refused, or null if none is known. */

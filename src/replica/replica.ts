@@ -75,6 +75,7 @@ import { Scrubber } from "./scrubber.ts";
 import { SearchService } from "./search/search-service.ts";
 import { CommandBlocks } from "./shared/command-blocks.ts";
 import { ErasureRows } from "./shared/erasure-rows.ts";
+import { ReplicaStatistics } from "./statistics.ts";
 import { statusOf } from "./status.ts";
 
 /** The opened files and keys of a group. */
@@ -111,7 +112,7 @@ export class Replica implements ReplicaParts {
   readonly reclaimer: PageReclaimer;
   readonly erasures: ErasureRows;
   readonly search: SearchService;
-  readonly guard: ClockGuard;
+  readonly clockGuard: ClockGuard;
   private readonly readClock: ReadClock;
   readonly jobs: ReplicaJobs;
   readonly maintenance: Maintenance;
@@ -128,7 +129,7 @@ export class Replica implements ReplicaParts {
   private attachedBackup: GroupBackup | null = null;
   private attachedRedis: RedisReplicas | null = null;
   /** True if the command exists at the feature level of the last applied entry. */
-  private readonly hasCommand = ({ name }: Pick<CommandSpec, "name">): boolean =>
+  readonly hasCommand = ({ name }: Pick<CommandSpec, "name">): boolean =>
     hasCommand(this.node.build, this.control.featureLevel, name);
 
   constructor(node: NodeContext, deps: ReplicaDeps) {
@@ -146,10 +147,10 @@ export class Replica implements ReplicaParts {
     if (node.destination !== null) deps.log.keep(0);
     const { clock, random, scheduler, alarm } = node;
     const { control, keys, store, log } = deps;
-    const source = new RecordLoader(store, keys, alarm);
-    const catalog = new NodeKeyCatalog({ store, source, keys });
+    const recordLoader = new RecordLoader(store, keys, alarm);
+    const catalog = new NodeKeyCatalog({ store, recordLoader, keys });
     const resident = new ResidentSet(
-      source,
+      recordLoader,
       random.secret(4, "hash-seed").readInt32BE(),
       node.nativeEntries,
       memoryBytes(node.disk),
@@ -157,7 +158,7 @@ export class Replica implements ReplicaParts {
     if (store.durable.appliedIndex === 0) resident.holds = "all";
     this.databases = new Databases(resident, catalog, keys.orderSeed(), control);
     this.indexBudget = new IndexBudget(this, () => this.search.bytes);
-    this.reclaimer = new PageReclaimer(this.databases, source, alarm);
+    this.reclaimer = new PageReclaimer(this.databases, recordLoader, alarm);
     this.executor = this.makeExecutor();
     this.machine = new StateMachine(this.databases, codeToSpec, this.executor, node.scripts);
     const { machine, databases } = this;
@@ -169,23 +170,23 @@ export class Replica implements ReplicaParts {
     this.entryGuard = this.makeEntryGuard();
     this.applier = this.makeApplyLoop();
     log.onWriteError = (error) => this.applier.logFailed(error);
-    this.guard = this.makeClockGuard();
+    this.clockGuard = this.makeClockGuard();
     this.proposer = this.makeProposer();
-    this.readClock = new ReadClock(this.guard, this.proposer, machine);
+    this.readClock = new ReadClock(this.clockGuard, this.proposer, machine);
     this.blocks = new CommandBlocks(databases.users, this.proposer, node);
     addCrashReports(this, this.blocks);
     this.space = this.makeSpace();
     this.erasures = new ErasureRows(databases.erasures, this.proposer);
     this.sharedSpace = new SharedSpace(deps.cluster, this.proposer, node.observers);
-    const expiry = new ExpiryCycle(databases, store, source, this.proposer);
-    this.memory = this.makeMemoryLimit(source);
-    this.search = this.makeSearch(source, catalog);
-    this.engine = this.makeEngine(source, catalog, expiry);
+    const expiry = new ExpiryCycle(databases, store, recordLoader, this.proposer);
+    this.memory = this.makeMemoryLimit(recordLoader);
+    this.search = this.makeSearch(recordLoader, catalog);
+    this.engine = this.makeEngine(recordLoader, catalog, expiry);
     this.role = new Role(this.stateHolder, this, this.blocks);
     this.maintenance = new Maintenance(this, expiry, this.blocks, this.sharedSpace);
     addCacheRelease(this, catalog);
     this.scrubber = new Scrubber(this);
-    if (node.options.cacheWarmup !== "off") new CacheWarmup(this, source).start();
+    if (node.options.cacheWarmup !== "off") new CacheWarmup(this, recordLoader).start();
     const timer = new CommandTimer(node);
     const { keyEvents, blocked } = this.engine;
     const replies = new BatchReplies(this.engine, timer, keyEvents, blocked, node.progress);
@@ -249,7 +250,7 @@ export class Replica implements ReplicaParts {
       state: this.control,
       replicaState: this.stateHolder,
       executor: this.executor,
-      guard: this.entryGuard,
+      entryGuard: this.entryGuard,
       observer: this.hooks,
     });
   }
@@ -263,15 +264,15 @@ export class Replica implements ReplicaParts {
       const isUnset = machine.timeMs === 0 && floorMs < settings.clock.system.nowMs();
       return isUnset ? 0 : Math.max(machine.timeMs, floorMs);
     };
-    const guard = new ClockGuard({ clock: settings.clock, machineMs, log: cluster, alarm });
-    cluster?.continueClock(() => machine.timeMs, guard);
-    return guard;
+    const clockGuard = new ClockGuard({ clock: settings.clock, machineMs, log: cluster, alarm });
+    cluster?.continueClock(() => machine.timeMs, clockGuard);
+    return clockGuard;
   }
 
   private makeProposer(): Proposer {
     return new Proposer({
       log: this.log,
-      clock: this.guard,
+      clock: this.clockGuard,
       sealer: this.session,
       applier: this.applier,
       machine: this.machine,
@@ -348,7 +349,7 @@ export class Replica implements ReplicaParts {
     });
   }
 
-  private makeMemoryLimit(source: RecordLoader): MemoryLimit {
+  private makeMemoryLimit(recordLoader: RecordLoader): MemoryLimit {
     const { databases, store, keys, flusher, machine, proposer, node } = this;
     return new MemoryLimit({
       databases,
@@ -357,7 +358,7 @@ export class Replica implements ReplicaParts {
       flusher,
       machine,
       proposer,
-      source,
+      recordLoader,
       index: this.indexBudget,
       clock: this.readClock,
       scheduler: node.scheduler,
@@ -369,14 +370,15 @@ export class Replica implements ReplicaParts {
         this.blocks.refusalOf(evictCode) === null,
       isDiskFull: () => this.space.isShort,
       reclaim: () => this.maintenance.reclaimPages(),
+      growsValue: (spec, db, args, spent) => this.engine.growsValue(spec, db, args, spent),
     });
   }
 
-  private makeSearch(source: RecordLoader, catalog: NodeKeyCatalog): SearchService {
+  private makeSearch(recordLoader: RecordLoader, catalog: NodeKeyCatalog): SearchService {
     const { databases, store, machine, state, jobs } = this;
     const { settings, scheduler, alarm, nativeEntries, peers, primitives } = this.node;
     const kernels = nativeEntries ?? portableKernels;
-    const data = { databases, store, source, catalog, machine, state };
+    const data = { databases, store, recordLoader, catalog, machine, state };
     const system = { jobs, settings, scheduler, alarm, kernels, clock: this.readClock };
     const cluster = { peers, primitives, groups: this.node.cluster?.groups ?? null };
     const { options, activity, activityFile } = this.node;
@@ -389,26 +391,30 @@ export class Replica implements ReplicaParts {
   }
 
   private makeEngine(
-    source: RecordLoader,
+    recordLoader: RecordLoader,
     catalog: NodeKeyCatalog,
     expiry: ExpiryCycle,
   ): GroupEngine {
     const { settings, scripts, probe, observers, shutdown } = this.node;
+    const { machine, proposer, flusher, space, state, store, memory } = this;
+    const parts = {
+      machine,
+      proposer,
+      flusher,
+      space,
+      state,
+      store,
+      memory,
+      recordLoader,
+      catalog,
+    };
     return new GroupEngine({
-      machine: this.machine,
-      proposer: this.proposer,
-      flusher: this.flusher,
+      ...parts,
+      statistics: new ReplicaStatistics({ ...parts, expiry, scripts }),
       blocks: this.blocks,
-      space: this.space,
       sharedSpace: this.sharedSpace,
-      state: this.state,
       hasCommand: this.hasCommand,
       log: this.log,
-      store: this.store,
-      source,
-      catalog,
-      expiry,
-      memory: this.memory,
       search: this.search,
       clock: this.readClock,
       watchdog: this.node.watchdog,
@@ -517,7 +523,7 @@ export class Replica implements ReplicaParts {
   get writeRefusal(): Error | null {
     const { refusing } = this.proposer;
     const other = refusing === this.state.notLeader ? null : refusing;
-    const own = this.state.waitReason ?? other ?? this.space.refusal ?? this.guard.refusal;
+    const own = this.state.waitReason ?? other ?? this.space.refusal ?? this.clockGuard.refusal;
     return own ?? this.sharedSpace.refusal;
   }
 

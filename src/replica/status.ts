@@ -14,19 +14,17 @@ import type { SegmentStore } from "../storage/store/segments/store.ts";
 import type { ClusterStatus, KeyStatus, NodeStatus, ScrubStatus } from "./api/api.ts";
 import type { GroupBackup } from "./api/backup-api.ts";
 import type { ClusterRole } from "./api/cluster-role.ts";
-import type { Engine, SaveStatus } from "./api/engine-api.ts";
+import type { Engine } from "./api/engine-api.ts";
 import type { ErasureSummary } from "./api/erasure-api.ts";
 import { definePeerCall } from "./api/peer-call.ts";
 import type { RedisReplicas } from "./api/redis-replicas-api.ts";
 import type { StateView } from "./api/replica-state.ts";
 import type { ApplyLoop } from "./apply/apply-loop.ts";
-import type { DiskSpace } from "./flush/disk-space.ts";
 import type { Flusher } from "./flush/flusher.ts";
 import { hasPlaintextEntries } from "./keystate/key-usage.ts";
 import { nearLimits } from "./keystate/near-limits.ts";
 import { type FormatSource, oldFormatKeys } from "./keystate/old-format.ts";
 import type { NodeContext } from "./node-context.ts";
-import type { Proposer } from "./propose/proposer.ts";
 
 /** The parts of a group that the status needs. */
 interface StatusSource {
@@ -187,20 +185,4 @@ function roleOf(group: StatusSource, log: ClusterLog): ClusterStatus {
     peerKeyFloors: node.trust?.floors ?? {},
     heldKeys: node.keystore.list().map(({ keyId }) => keyId),
   };
-}
-
-interface Writers {
-  readonly state: StateView;
-  readonly flusher: Flusher;
-  readonly proposer: Proposer;
-  readonly space: DiskSpace;
-}
-
-/** The state of the disk writes, for INFO persistence. */
-export function saveStatus({ flusher, proposer, space, state }: Writers): SaveStatus {
-  const { flushes, lastTookMs, failing } = flusher;
-  const logFails = (proposer.refusing !== null && state.clientRefusal === null) || space.isShort;
-  const { freeBytes, reserveBytes } = space.usage;
-  const diskFreeBytes = Math.max(0, freeBytes - reserveBytes);
-  return { flushes, lastTookMs, storeFails: failing, logFails, diskFreeBytes };
 }

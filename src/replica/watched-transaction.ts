@@ -55,7 +55,7 @@ export class WatchedTransaction implements TransactionGuard {
     return this.watches.map(({ database, key }) => ({ database, key, ...impossible }));
   }
 
-  retries(): boolean {
+  retry(): boolean {
     if (this.watches.some(({ state, scope }) => state === "changed" || scope === "record"))
       return false;
     this.attempt++;

@@ -35,5 +35,5 @@ test("engine: no part of a replica tests the name or the identity of a spec", ()
 });
 
 test("engine: how a command runs does not depend on its group in the documentation", () => {
-  expect(matches(/\/(engine|read-runner|fast-requests)\.ts/, /\.group\b.*/g)).toEqual([]);
+  expect(matches(/\/(engine|submit|read-runner|fast-requests)\.ts/, /\.group\b.*/g)).toEqual([]);
 });

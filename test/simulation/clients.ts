@@ -47,7 +47,10 @@ export class Clients {
     const run = async (): Promise<Value> => {
       if (node.cluster?.leads !== true) return new ReplyError("not the leader");
       const spec = commandNamed(name) as CommandSpec;
-      if (isWrite(spec) && node.engine.busy) return new ReplyError("the server holds writes back");
+      if (isWrite(spec) && node.engine.busy) {
+        node.engine.requestReady();
+        return new ReplyError("the server holds writes back");
+      }
       const late = (): Error => new NoAnswer();
       // There is no such ACL user, so that poison blocks no command.
       const options = { late, userName: "nobody", ignoresHolds: true };

@@ -90,8 +90,8 @@ export class Scope {
    */
   get timeMs(): number {
     const { replica } = this.context;
-    const { guard, machine } = replica;
-    return wallTimeOf(replica, Math.max(machine.timeMs, guard.sound ? guard.nowMs() : 0));
+    const { clockGuard, machine } = replica;
+    return wallTimeOf(replica, Math.max(machine.timeMs, clockGuard.sound ? clockGuard.nowMs() : 0));
   }
 
   /** @throws the abort reason, as do all waits. */

@@ -92,7 +92,7 @@ export class LeaderBackup {
     const timeline = await this.findTimeline(scope);
     // A writer epoch is useless if its row cannot be written, and each attempt would leave one
     // behind.
-    const refusal = replica.proposer.refusing ?? replica.guard.refusal;
+    const refusal = replica.proposer.refusing ?? replica.clockGuard.refusal;
     if (refusal !== null) throw refusal;
     if (!destination.isChecked) {
       const space = await objects.space(node.options.dataDir, scope);

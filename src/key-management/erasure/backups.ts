@@ -112,7 +112,7 @@ export class OldBackups {
     if (backup === null) return true;
     const hasOlder = backup.status().oldestMs < cycle.baseMs;
     // A clock that is far ahead must not end the retention period.
-    if (hasOlder && !this.replica.guard.sound) return false;
+    if (hasOlder && !this.replica.clockGuard.sound) return false;
     if (hasOlder && node.clock.nowMs() < expiryMs(this.replica, cycle)) {
       if (node.clock.monotonicMs() < this.examineAtMs) return false;
       await this.examine(backup, []);

@@ -19,7 +19,7 @@ export interface ErasureReplica
       | "hasQueues"
       | "writeRefusal"
     > {
-  readonly guard: Pick<Replica["guard"], "sound">;
+  readonly clockGuard: Pick<Replica["clockGuard"], "sound">;
   readonly executor: Pick<Replica["executor"], "effectsPending">;
   readonly storageKeys: Pick<Replica["storageKeys"], "mayWrite">;
   readonly maintenance: Pick<Replica["maintenance"], "deleteExpired">;

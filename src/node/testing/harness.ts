@@ -85,7 +85,10 @@ export async function openTestNode(
       const args = Args.of(...values);
       const spec = withoutContainer(named, args);
       return respOf((client) => {
-        if (isWrite(spec)) return engine.write(client, spec, 0, args);
+        if (isWrite(spec)) {
+          engine.write(client, spec, 0, args);
+          return;
+        }
         // Also on a follower, which `call` would refuse.
         engine.read(spec, 0, args, client.reply);
         client.completed(1);

@@ -59,7 +59,10 @@ export function call(
   const writes = isWrite(spec);
   const { user = null } = options;
   return run(engine, writes, options, (client, wait) => {
-    if (writes) return engine.write(client, spec, db, args, user, wait);
+    if (writes) {
+      engine.write(client, spec, db, args, user, wait);
+      return;
+    }
     engine.read(spec, db, args, client.reply, client, user, wait);
     if (!wait.isWaiting) client.completed(1);
   });
@@ -91,7 +94,7 @@ async function run(
   if (!writes) await mayRead(engine);
   return attempting((wait, done, fail) => {
     options.check?.();
-    if (writes && engine.defersWrite(wait.resume, options.ignoresHolds === true)) return;
+    if (writes && engine.deferIfBusy(wait.resume, options.ignoresHolds === true)) return;
     // An earlier attempt may have left a reply behind.
     const reply = new ValueReply(false);
     const answered = (): void => done(reply.take());

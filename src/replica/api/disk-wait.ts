@@ -17,9 +17,10 @@ export interface NamedCommand {
 }
 
 /**
- * A front end keeps one for each client, and passes it with a command. If `isWaiting` is true after
- * the call, the command has had no effect and no reply. The client then starts no further command
- * until `resume`, and then repeats its checks and submits the same command again.
+ * A front end keeps one for each client, and passes it with a command. If a write returns
+ * `waiting`, or `isWaiting` is true after a read, the command has had no effect and no reply. The
+ * client then starts no further command until `resume`, and then repeats its checks and submits
+ * the same command again.
  */
 export class DiskWait {
   isWaiting = false;

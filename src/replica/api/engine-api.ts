@@ -379,7 +379,7 @@ export interface ScriptMessage {
  * their command, and before the replies of later commands.
  */
 export interface EngineObserver {
-  /** Called when `busy` becomes false. */
+  /** Called when `busy` has become false after a call of `requestReady`. */
   ready?(): void;
   /**
    * Pauses these commands for all clients until the returned function is called. All commands are
@@ -441,21 +441,45 @@ export interface ScriptStats extends ScriptCounts {
   readonly memory: ScriptRuntime["memory"];
 }
 
+/** The figures for INFO and the metrics. */
+export interface EngineStatistics {
+  counters(): EngineCounters;
+  resetCounters(): void;
+  databases(): DatabaseInfo[];
+  /** The number of stored scripts and functions, and their memory usage. */
+  scripts(): ScriptStats;
+  /**
+   * The number of bytes that count towards `maxmemory`. It is an estimate if there are many
+   * unflushed keys.
+   */
+  dataSize(): DataFigures;
+  saves(): SaveStatus;
+}
+
+/** What has become of a write or a transaction that the engine has not refused. */
+export type WriteOutcome =
+  /** It is in a batch. Its reply and `Client.completed` follow after the call has returned. */
+  | "proposed"
+  /** It has had no effect and gets no reply. Submit it again on `DiskWait.resume`. */
+  | "waiting"
+  /** Its reply has been written, and `Client.completed` has been called during the call. */
+  | "answered";
+
 /** Runs commands on behalf of the front ends. `call.ts` provides a promise-based wrapper. */
 export interface CommandEngine {
   /** Absent or null if the addon is not loaded. */
   readonly fastPath?: FastPathApi | null;
   /**
    * Submits a write without blocking. `args` (without the name) is valid only during the call. The
-   * connection has checked the arity. The engine writes exactly one reply and calls `completed()`
-   * once, perhaps before this function returns. A write that fails later (disk full, stopping) gets
-   * an error reply. A blocking command may get its reply much later; the client must not submit
-   * anything until then.
+   * connection has checked the arity. Unless the write is `waiting`, the engine writes exactly one
+   * reply and calls `completed()` once, perhaps before this function returns. A write that fails
+   * later (disk full, stopping) gets an error reply. A blocking command may get its reply much
+   * later; the client must not submit anything until then.
    * @param user - Its permissions apply to the commands that a script calls. Null allows
    *   everything.
    * @param wait - If omitted, the main thread blocks on disk reads.
-   * @throws CommandError if `spec.parse` rejects the arguments or a needed record cannot be read.
-   *   The write was then not submitted, and no reply follows.
+   * @throws CommandError if the write is not admitted, `spec.parse` rejects the arguments or a
+   *   needed record cannot be read. The write was then not submitted, and no reply follows.
    */
   write(
     client: Client,
@@ -464,7 +488,7 @@ export interface CommandEngine {
     args: Args,
     user?: string | null,
     wait?: DiskWait,
-  ): void;
+  ): WriteOutcome;
 
   /** True if a client without pending writes may run this write with `read` now. */
   changesNothing(
@@ -532,7 +556,7 @@ export interface CommandEngine {
     commands: readonly QueuedCommand[],
     watches: readonly WatchToken[],
     wait?: DiskWait,
-  ): void;
+  ): WriteOutcome;
 
   /**
    * Returns the current state of a key, for a later `exec`. Copies the key.
@@ -542,14 +566,16 @@ export interface CommandEngine {
 
   readonly blocked: BlockedClientsApi;
 
-  /** Backpressure: clients submit no further writes until `ready`. Check it after each write. */
+  /** Backpressure: while it is true, clients submit no writes. Check it before each write. */
   readonly busy: boolean;
+  /** Call if a write waits because of `busy`. Observers get `ready` once that has become false. */
+  requestReady(): void;
   /**
    * Backpressure for `call`. If it returns true, the write must wait because the engine is busy or
    * clients are paused, and `resume` is called once when the caller should try again. Writes resume
    * in the order in which they were deferred.
    */
-  defersWrite(resume: () => void, ignoresHolds: boolean): boolean;
+  deferIfBusy(resume: () => void, ignoresHolds: boolean): boolean;
   /**
    * True if commands have done a lot of work in this event loop iteration. A client with more
    * commands then waits for `nextTurn`, so that others are served in the meantime.
@@ -609,12 +635,7 @@ interface EngineControl {
   /** Absent or null until the node is serving. */
   readonly redisReplicas?: RedisReplicas | null;
   status(): NodeStatus;
-  counters(): EngineCounters;
-  resetCounters(): void;
-  databases(): DatabaseInfo[];
-
-  /** The number of stored scripts and functions, and their memory usage. */
-  scripts(): ScriptStats;
+  readonly statistics: EngineStatistics;
 
   /** Acknowledged writes can be non-durable only with `appendfsync everysec`. */
   readonly log: Pick<ReplicatedLog, "isDurable" | "untilDurable">;
@@ -628,15 +649,9 @@ interface EngineControl {
   /** The group's time, by which keys expire, in milliseconds since 1970. */
   readonly timeMs: number;
   readonly checkpointing: boolean;
-  saves(): SaveStatus;
 
   /** True if commands that may add data fail with OOM because of `maxmemory`. */
   readonly isOutOfMemory: boolean;
-  /**
-   * The number of bytes that count towards `maxmemory`. It is an estimate if there are many
-   * unflushed keys.
-   */
-  dataSize(): DataFigures;
   /** Sets `maxmemory`, `maxmemory-policy`, `maxmemory-samples` and `lfu-*`. */
   setAccessPolicy(policy: AccessPolicy): void;
 

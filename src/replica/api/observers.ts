@@ -36,7 +36,7 @@ export class Observers {
    * to.
    */
   onChange: () => void = () => {};
-  /** The functions that resume deferred writes, oldest first. See `CommandEngine.defersWrite`. */
+  /** The functions that resume deferred writes, oldest first. See `CommandEngine.deferIfBusy`. */
   readonly deferred: (() => void)[] = [];
   /** See `EngineObserver.renames`. */
   renames = CommandRenames.none;

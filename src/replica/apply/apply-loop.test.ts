@@ -95,7 +95,7 @@ function member(shared: SharedLog, isShared = false) {
     cluster: null,
   };
   const applier = new ApplyLoop({
-    guard: new EntryGuard(alone as unknown as EntryGuardDeps),
+    entryGuard: new EntryGuard(alone as unknown as EntryGuardDeps),
     log,
     isShared,
     replicaState: new StateHolder(),

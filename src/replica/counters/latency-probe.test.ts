@@ -55,7 +55,7 @@ test("probe: with `timesAll`, times every command in its place of a batch", asyn
   probe.timesAll = probe.monitoring = true;
   const { engine } = node;
   const client = testClient(new RespWriter(), () => {});
-  const write = (name: string, ...args: string[]): void =>
+  const write = (name: string, ...args: string[]) =>
     engine.write(client, commandNamed(name)!, 0, Args.of(...args));
   write("set", "a", "1");
   write("incr", "a");

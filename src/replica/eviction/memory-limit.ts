@@ -79,13 +79,13 @@ interface MemoryLimitDeps extends DataSizeDeps, VictimsDeps {
   readonly isDiskFull: () => boolean;
   /** Deletes a batch of pages from deleted collections. */
   readonly reclaim: () => void;
+  /** See `WritePreloader.growsValue`. */
+  readonly growsValue: (spec: CommandSpec, db: number, args: Args, spent: Spent) => boolean;
 }
 
 export class MemoryLimit {
   readonly size: DataSize;
   readonly index: IndexRoom;
-  /** Set by the engine. See `WritePreloader.growsValue`. */
-  growsValue: (spec: CommandSpec, db: number, args: Args, spent: Spent) => boolean = () => true;
   /** The work of `growsValue` for the current request. */
   private readonly spent: Spent = { units: 0 };
   private readonly evicted = new EvictedRecords();
@@ -112,8 +112,8 @@ export class MemoryLimit {
     this.index = deps.index;
     this.size = new DataSize(deps);
     this.victims = new Victims(deps, () => this.step());
-    const { databases, source } = deps;
-    source.accessed = (field) => {
+    const { databases, recordLoader } = deps;
+    recordLoader.accessed = (field) => {
       const { policy } = databases.accesses;
       const { notesAccesses } = databases.execution;
       const isNoted = policy.bytesMax > 0 && notesAccesses && !policy.name.endsWith("-lrm");
@@ -195,9 +195,9 @@ export class MemoryLimit {
     if (typeof adds === "boolean") return adds;
     // A longer value can split a page, so even overwrites end when no slot is left.
     if (spec.flags.includes("denyoom"))
-      return (lacksSlots && adds === "large") || this.growsValue(spec, db, args, spent);
+      return (lacksSlots && adds === "large") || this.deps.growsValue(spec, db, args, spent);
     // XREADGROUP and HEXPIRE add elements, but they also help to remove data.
-    return lacksSlots && this.growsValue(spec, db, args, spent);
+    return lacksSlots && this.deps.growsValue(spec, db, args, spent);
   }
 
   /** The records in the index that have been neither evicted nor dropped with their collection. */

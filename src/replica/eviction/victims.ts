@@ -57,7 +57,7 @@ interface Candidate {
 export interface VictimsDeps {
   readonly databases: Databases;
   readonly store: Store;
-  readonly source: RecordLoader;
+  readonly recordLoader: RecordLoader;
   /**
    * Contains 1 for each of this group's hash slots, or is null if the group owns all slots. Keys in
    * other slots are still being copied.
@@ -228,7 +228,7 @@ export class Victims {
   /** Also null for a corrupted record. The error is reported to the clients that read it. */
   private read(physical: Buffer): LoadedName | null {
     try {
-      return this.deps.source.loadPhysical(physical, 0);
+      return this.deps.recordLoader.loadPhysical(physical, 0);
     } catch (error) {
       if (!isStrongroomError(error)) throw error;
       return null;

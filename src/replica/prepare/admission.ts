@@ -90,13 +90,14 @@ export function admitTransaction(to: AdmissionDeps, commands: readonly QueuedCom
       bytes += admitWrite(to, spec, db, args, bytes, transactionRefused);
 }
 
+/** See `CommandBlocks`. */
+export interface Blocks {
+  readonly mayBlock: boolean;
+  refusalOf(code: number, user?: string): StrongroomError | null;
+}
+
 /** @throws CommandError if the user's requests with this command have made the node restart. */
-export function refuseBlocked(
-  blocks: { refusalOf(code: number, user?: string): StrongroomError | null },
-  code: number,
-  client: Client,
-  prefix: string,
-): void {
+export function refuseBlocked(blocks: Blocks, code: number, client: Client, prefix: string): void {
   const refusal = blocks.refusalOf(code, client.userName);
   if (refusal !== null) throw commandErrorOf(refusal, prefix);
 }

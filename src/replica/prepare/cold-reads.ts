@@ -51,12 +51,12 @@ export class ColdReads {
   /** The last random number sequence that was assigned to a command. */
   private draws = 0;
 
-  constructor(databases: Databases, store: Store, source: RecordLoader, events: Undelivered) {
+  constructor(databases: Databases, store: Store, recordLoader: RecordLoader, events: Undelivered) {
     this.databases = databases;
     this.store = store;
     this.fetcher = store.fetcher;
     this.events = events;
-    this.named = new NamedRecords(databases, source, store.fetcher);
+    this.named = new NamedRecords(databases, recordLoader, store.fetcher);
   }
 
   /**

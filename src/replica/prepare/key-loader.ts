@@ -40,9 +40,9 @@ const keptBytesMin = 4 << 20;
 /** The marks that loading leaves on the open batch. */
 export interface PendingMarks extends Pending {
   /** Marks the open batch as possibly containing a SWAPDB. */
-  swaps(): void;
+  markSwap(): void;
   /** Marks the open batch as relying on pages that are in memory and must stay there. */
-  keeps(): void;
+  keepPages(): void;
   /** Number of unapplied batches that may contain a SWAPDB. */
   readonly swapping: number;
 }
@@ -148,7 +148,7 @@ export class KeyLoader implements KeyPreload {
       if (!this.holdsAll) this.whole.inspect(this.sizes.pagedEntry);
     }
     if (spec.preload.moves !== "databases") return;
-    this.pending.swaps();
+    this.pending.markSwap();
     this.maySwap = true;
     // Any key on which a client is waiting may exist in the other database.
     this.dependent.beginCommand();
@@ -203,7 +203,7 @@ export class KeyLoader implements KeyPreload {
   }
 
   requestDryRun(onlyLoads = false): void {
-    if (onlyLoads && this.holdsAll) this.pending.keeps();
+    if (onlyLoads && this.holdsAll) this.pending.keepPages();
     else this.sizes.needsDryRun = true;
   }
 
@@ -301,7 +301,7 @@ export class KeyLoader implements KeyPreload {
     const isWhole = this.holdsAll || (this.hasRoom && resident.pages.isWhole(id));
     if (!isWhole && !isLong) this.dependent.usesPages(id);
     const bytesMax = collectionBytesMax(this.isWide);
-    if (isWhole && pagesBytes <= bytesMax) this.pending.keeps();
+    if (isWhole && pagesBytes <= bytesMax) this.pending.keepPages();
     else this.sizes.pagedEntry = id;
     // A write that replaces a string may read it first.
     if (isLong && this.sizes.pagedEntry === id) this.sizes.needsDryRun = true;

@@ -25,6 +25,7 @@ import { commandNamed } from "../../state/commands/table.ts";
 import { ResidentSubject } from "../../state/commands/testing/resident.ts";
 import { Budget, budgetMax, bytePrice } from "../../state/keyspace/budget.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
+import { widestLimits } from "../../state/keyspace/memory-limits.ts";
 import { switchMode } from "../../state/keyspace/testing/mode.ts";
 import { ScriptRuntime } from "../../state/lua/runtime.ts";
 import { discardReply } from "../../state/machine/discard.ts";
@@ -84,9 +85,9 @@ const noSwaps = {
   writes: 0,
   written: 0,
   changeEstimate,
-  swaps() {},
+  markSwap() {},
   expect() {},
-  keeps() {},
+  keepPages() {},
 };
 
 class Replicas {
@@ -179,11 +180,18 @@ test("preload: with all records in memory, the sizes of large keys replace the d
       expect: (bytes: number, units: number) => void Object.assign(estimate, { bytes, units }),
     };
     const queue = new WaitingQueue(keyspace);
-    const needed = new WritePreloader(keyspace, contextsOf(subject), pending, queue, openScripts());
-    needed.limits = {
-      ...needed.limits,
-      memory: { ...needed.limits.memory, requestChangeMax: bytesMax },
+    const limits = {
+      workBudget: budgetMax,
+      memory: { ...widestLimits, requestChangeMax: bytesMax },
     };
+    const needed = new WritePreloader(
+      keyspace,
+      contextsOf(subject),
+      pending,
+      queue,
+      openScripts(),
+      limits,
+    );
     resident.holds = holds;
     const visits = vi.spyOn(Budget.prototype, "charge");
     try {
@@ -368,10 +376,17 @@ function prepareResident(lines: readonly string[], workBudget = budgetMax) {
   const subject = new ResidentSubject();
   const { keyspace, resident } = subject;
   resident.holds = "all";
-  const pending = { ...noSwaps, expect: vi.fn(), keeps: vi.fn() };
+  const pending = { ...noSwaps, expect: vi.fn(), keepPages: vi.fn() };
   const queue = new WaitingQueue(keyspace);
-  const needed = new WritePreloader(keyspace, contextsOf(subject), pending, queue, openScripts());
-  needed.limits = { ...needed.limits, workBudget };
+  const limits = { workBudget, memory: widestLimits };
+  const needed = new WritePreloader(
+    keyspace,
+    contextsOf(subject),
+    pending,
+    queue,
+    openScripts(),
+    limits,
+  );
   const lookup = vi.spyOn(resident, "lookup");
   const commands = lines.map((line) => {
     const [name, ...words] = line.split(" ");
@@ -385,7 +400,7 @@ function prepareResident(lines: readonly string[], workBudget = budgetMax) {
 test("preload: a transaction of short writes needs no lookups, but keeps and counts pages", () => {
   const { pending, lookups } = prepareResident(["incr n", `sadd s${" member".repeat(50)}`]);
   expect(lookups).toBe(0);
-  expect(pending.keeps).toHaveBeenCalled();
+  expect(pending.keepPages).toHaveBeenCalled();
   expect(pending.expect.mock.calls[0][0]).toBeGreaterThan(50 * bytePrice.scattered);
 });
 

@@ -4,7 +4,7 @@
  * for one client, and nothing has changed yet. Hazard: one corrupted record and one ordinary write
  * could stop the whole node.
  *
- * The parts of this folder, in the order in which a write meets them:
+ * `submit.ts` shows the whole sequence. A write meets the other parts of the folder in this order:
  * - `admission.ts` and `shared-space.ts` refuse it if the node is not the leader or is out of
  *   space.
  * - `plan.ts` decides whether it is proposed at once, after loading its keys, or after a dry run.
@@ -26,7 +26,7 @@
  * Invariants:
  * - Preparation changes no replicated state, and a refused request leaves no notes behind.
  * - A request that a limit could stop halfway is refused here.
- * - A write that relies on resident pages without reading them marks its batch with `keeps`.
+ * - A write that relies on resident pages without reading them marks its batch with `keepPages`.
  *
  * See docs/decisions/0080-load-before-propose.md.
  * @module
@@ -40,6 +40,7 @@ import { type CommandContext, type CommandSpec, isWrite } from "../../state/comm
 import { payForArguments } from "../../state/commands/dispatch.ts";
 import { transactionRefused } from "../../state/commands/errors.ts";
 import type { CommandRenames } from "../../state/commands/renames.ts";
+import type { LiveSubscribers } from "../../state/commands/scripting/subscribers.ts";
 import {
   Budget,
   budgetMax,
@@ -111,7 +112,7 @@ export class WritePreloader {
   readonly dryRun: DryRunKeyspace;
   private readonly scripts: DryRunCommands;
   private readonly dependent: DependentWrites;
-  limits: RequestLimits = { workBudget: budgetMax, memory: widestLimits };
+  private readonly limits: RequestLimits;
   /** Units of dry-run work since the engine last reset this counter. */
   turnUnits = 0;
   /** Meters the dry run of the current request. */
@@ -139,8 +140,10 @@ export class WritePreloader {
     pending: PendingWrites,
     waiting: WaitingQueue,
     scripts: ScriptRuntime,
+    limits: RequestLimits = { workBudget: budgetMax, memory: widestLimits },
     clock: Pick<Clock, "monotonicMs"> = { monotonicMs: () => 0 },
   ) {
+    this.limits = limits;
     this.databases = databases;
     this.resident = databases.resident;
     this.contexts = contexts;
@@ -179,14 +182,16 @@ export class WritePreloader {
     this.keys.hasRoom = hasRoom;
   }
 
-  /** The user whose permissions apply to the scripts of the next writes. */
-  set user(name: string | null) {
-    this.scripts.permissions.begin(name, null);
+  /** Begins a request with scripts. @param user - Whose permissions apply to them. */
+  beginScripts(user: string | null): void {
+    this.scripts.permissions.begin(user, null);
+    this.channels.beginRequest();
   }
 
-  /** The names by which those scripts call commands. */
-  set renames(renames: CommandRenames) {
+  /** Gives scripts the command names and the subscribers of the front ends. */
+  useFrontEnds(renames: CommandRenames, subscribers: LiveSubscribers | null): void {
     this.scripts.renames = renames;
+    this.channels.live = subscribers;
   }
 
   /**
@@ -222,14 +227,14 @@ export class WritePreloader {
    * Accepts a script or a short write without looking up its keys, if all records are in memory.
    * @returns false if `load` is necessary.
    */
-  skips(spec: CommandSpec, parsed: unknown, args: Args): boolean {
+  trySkip(spec: CommandSpec, parsed: unknown, args: Args): boolean {
     const { resident, pending } = this;
     const bytes = resident.entries.arena.allocationBytesMax;
     if (!canSkip(spec, parsed, args.count, this.keys.holdsAll, bytes)) return false;
     if (spec.runsScripts && this.channels.isNeeded) return false;
     if (spec.runsScripts) this.scripts.scripts.prepare();
     else pending.changeEstimate.bytes += bytes;
-    pending.keeps();
+    pending.keepPages();
     return true;
   }
 
@@ -268,7 +273,7 @@ export class WritePreloader {
   loadMany(commands: readonly QueuedCommand[], watches: readonly Watch[], nowMs: number): void {
     const writes = commands.filter(({ spec }) => isWrite(spec)) as readonly Write[];
     const bytes = writes.reduce((sum, { args }) => sum + argumentBytes(args), 0);
-    if (watches.length === 0 && this.skipsAll(writes, bytes)) return;
+    if (watches.length === 0 && this.trySkipAll(writes, bytes)) return;
     const outer = this.begin(nowMs, transactionShare, bytes);
     let light = false;
     try {
@@ -294,8 +299,8 @@ export class WritePreloader {
     );
   }
 
-  /** Like `skips`, for a transaction that would be light even if each key had the largest value. */
-  private skipsAll(writes: readonly Write[], bytes: number): boolean {
+  /** Like `trySkip`, for a transaction that would be light even if each key had the largest value. */
+  private trySkipAll(writes: readonly Write[], bytes: number): boolean {
     const { limits, pending } = this;
     const { holdsAll } = this.keys;
     const valueBytes = this.resident.entries.arena.allocationBytesMax;
@@ -313,7 +318,7 @@ export class WritePreloader {
       return false;
     // A batch is proposed at half of an entry's limit, so half of the worst case is enough.
     pending.expect(changed / 2, count * price.change);
-    pending.keeps();
+    pending.keepPages();
     return true;
   }
 
@@ -392,7 +397,7 @@ export class WritePreloader {
   private findsChannels(spec: CommandSpec, parsed: unknown, db: number, args: Args): boolean {
     const { channels, memory } = this;
     if (!channels.isNeeded) return false;
-    if (this.keys.holdsAll) this.pending.keeps();
+    if (this.keys.holdsAll) this.pending.keepPages();
     if (memory.scriptUnitsLeft <= 0) return false;
     this.databases.collections.reset();
     const source = spec.scriptSource?.(this.contexts[db], parsed) ?? null;
@@ -453,7 +458,7 @@ export class WritePreloader {
       if (!(error instanceof OverBudget) || error.limit !== "REQUEST_TOO_LONG") throw error;
       budget.changed = Math.max(budget.changed, namedBytes * resultPerByteMax);
       budget.used = Math.max(budget.used, budget.changed * unitsPerByteMax);
-      this.pending.keeps();
+      this.pending.keepPages();
     } finally {
       budget.allow(left);
     }

@@ -40,13 +40,14 @@ export class SharedSpace {
     return log?.leads === true && this.proposer.bytes >= log.space.roomBytes;
   }
 
-  /**
-   * True if writes must wait. Also pauses all other clients' writes until a `tick` resumes them.
-   */
-  holds(): boolean {
-    if (this.refusal !== null || !this.isShort) return false;
-    this.endHold ??= this.observers.hold("writes");
-    return true;
+  /** True if writes must wait, because the storage is short of space and they are not refused. */
+  get holdsWrites(): boolean {
+    return this.refusal === null && this.isShort;
+  }
+
+  /** If writes must wait, pauses those of all clients until a `tick` resumes them. */
+  pauseIfShort(): void {
+    if (this.holdsWrites) this.endHold ??= this.observers.hold("writes");
   }
 
   /** Resumes the paused writes. */
@@ -72,6 +73,7 @@ export class SharedSpace {
       this.shortSinceMs ??= nowMs;
       if (nowMs - this.shortSinceMs >= waitMsMax) this.refusal = log.space.shortage();
     }
-    if (!this.holds()) this.release();
+    if (this.holdsWrites) this.pauseIfShort();
+    else this.release();
   }
 }

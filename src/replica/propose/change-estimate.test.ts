@@ -180,7 +180,7 @@ test("estimate: batches with SWAPDB or expired keys are counted until released",
   const under = (): number[] => [proposer.swapping, proposer.expiring];
   for (const end of ["applied", "refused"] as const) {
     for (let n = 0; n < 2; n++) {
-      proposer.swaps();
+      proposer.markSwap();
       proposer.expire(0, []);
     }
     write(0, 0);
@@ -205,7 +205,7 @@ test("estimate: expired keys are proposed once, even if that waits long", async 
   backpressure.mockRestore();
   expect(proposals.length).toBe(1);
   await node.run("set", "k", "v");
-  await until(() => node.node.engine.databases()[0]?.keys === 1);
+  await until(() => node.node.engine.statistics.databases()[0]?.keys === 1);
   await node.node.close();
 });
 

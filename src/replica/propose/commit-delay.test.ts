@@ -38,7 +38,7 @@ function simulate({ clients = 0, writesPerMs = 0, writeBytes = 100 }: Traffic, i
       if (isOn) delay.answered(writes.length, writes.length * writeBytes, pending, atMs);
       entries++;
     }
-    const isHeld = delay.holds(open.length, open.length * writeBytes, sent.length > 0, () => {});
+    const isHeld = delay.holdOpen(open.length, open.length * writeBytes, sent.length > 0, () => {});
     if (!isHeld && open.length > 0 && sent.length < 2)
       sent.push({ atMs: nowMs, writes: open.splice(0) });
   }
@@ -79,7 +79,7 @@ test("commit delay: a timer ends it if the clients do not return", async () => {
     },
   );
   for (let n = 0; n < 100; n++) delay.answered(50, 5000, 50, 0);
-  await new Promise<void>((wake) => expect(delay.holds(1, 100, false, wake)).toBe(true));
+  await new Promise<void>((wake) => expect(delay.holdOpen(1, 100, false, wake)).toBe(true));
   expect(nowMs).toBe(2 * appendMs);
-  expect(delay.holds(1, 100, false, () => {})).toBe(false);
+  expect(delay.holdOpen(1, 100, false, () => {})).toBe(false);
 });

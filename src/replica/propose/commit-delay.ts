@@ -83,10 +83,12 @@ export class CommitDelay {
   }
 
   /**
-   * True if the open batch should stay open. Ask again after a write, an answer, or `wake`.
+   * Holds the open batch open, if more writes are expected. Call again after a write, an answer, or
+   * `wake`.
    * @param isBusy - True while an entry has not been answered.
+   * @returns false if the batch should be proposed now.
    */
-  holds(writes: number, bytes: number, isBusy: boolean, wake: () => void): boolean {
+  holdOpen(writes: number, bytes: number, isBusy: boolean, wake: () => void): boolean {
     if (writes === 0 || writes >= this.expectedWrites || bytes > batchBytesMax) return false;
     if (isBusy) return true;
     const leftMs = this.endMs - this.clock.monotonicMs();

@@ -10,6 +10,8 @@ import type { CommandContext, CommandSpec } from "../../state/commands/command.t
 import { runCommand } from "../../state/commands/dispatch.ts";
 import { commandNamed } from "../../state/commands/table.ts";
 import { ResidentSubject } from "../../state/commands/testing/resident.ts";
+import { budgetMax } from "../../state/keyspace/budget.ts";
+import { widestLimits } from "../../state/keyspace/memory-limits.ts";
 import { WaitingQueue } from "../../state/machine/waiting/queue.ts";
 import { WritePreloader } from "../prepare/preload.ts";
 import { openScripts } from "../scripts.ts";
@@ -62,18 +64,25 @@ class Large extends ResidentSubject {
       writes: 0,
       written: 0,
       changeEstimate,
-      swaps() {},
-      keeps() {},
+      markSwap() {},
+      keepPages() {},
       expect(bytes: number) {
         changeEstimate.bytes += bytes;
       },
     };
     const queue = new WaitingQueue(keyspace);
-    const needed = new WritePreloader(keyspace, [this.context], pending, queue, openScripts());
-    needed.limits = {
-      ...needed.limits,
-      memory: { ...needed.limits.memory, requestChangeMax: bytesMax },
+    const limits = {
+      workBudget: budgetMax,
+      memory: { ...widestLimits, requestChangeMax: bytesMax },
     };
+    const needed = new WritePreloader(
+      keyspace,
+      [this.context],
+      pending,
+      queue,
+      openScripts(),
+      limits,
+    );
     const [spec, args] = this.call(line, more);
     needed.load(spec, spec.parse(args), 0, args, keyspace.nowMs);
     return changeEstimate.bytes;

@@ -17,7 +17,7 @@ export async function writeOwn(
   { code }: CommandSpec,
   args: Args,
 ): Promise<string | null> {
-  proposer.syncs();
+  proposer.requireSync();
   const reply = new ValueReply(false);
   await submit(reply, (client) => proposer.write(client, code, 0, args));
   return errorIn(reply.take());

@@ -1,8 +1,60 @@
 /**
- * Collects writes into a batch while earlier batches become durable, seals each batch once, and
- * appends it to the log. All entries pass through it. After a failed append it proposes nothing
- * until all pending entries have completed: their sequence numbers would follow a gap, which makes
- * them no-ops.
+ * Collects writes into batches, seals each batch as one entry, and appends it to the log. Every
+ * entry of this node passes through here. At most two entries are on their way at a time, so that
+ * one is written while the next is sealed, and a third batch fills up behind them.
+ *
+ * Each batch has a phase, whose transitions `pending-batch.ts` asserts:
+ *
+ * ```
+ *            ┌──────── retrying ◄──────┐ the entry was a no-op
+ *            ▼                         │
+ * open ──► queued ──► sent ──────► committed ──► free    applied, and its clients answered
+ *            │         ▼
+ *            ├─────► failed ───────────────────► free    its clients get an error
+ *            │         ▲
+ *            └────► unsealed
+ * ```
+ *
+ * `blocker` says why the first queued batch cannot be sent yet.
+ *
+ * Invariants:
+ *
+ * 1. Batches are answered in the order of their writes, because a client matches replies with
+ *    requests by position. So a batch that was not sent fails only after all earlier ones.
+ * 2. The entries of a session have consecutive sequence numbers, and each contains the digest of
+ *    its predecessor. After a failure, a further entry would follow a gap. So nothing is proposed
+ *    until all batches have been released, and `restart` then continues after the last applied
+ *    entry.
+ * 3. A batch is sent again only if its entry was a no-op, so no write is applied twice.
+ * 4. While a `sent` batch may still reach the log, its clients get no error, because they would
+ *    send their writes again. If they cannot wait any longer, `abandon` closes their connections.
+ * 5. A control entry is in flight alone, because it may change the key or the session.
+ *
+ * An error reply is `ERR [CODE] …`, or
+ * `CLUSTERDOWN [CODE] …; the command was not executed, try again` for NODE_NOT_LEADER and
+ * CLUSTER_NO_LEADER (`api/refusal-text.ts`). It leaves the connection open. Two examples follow, in
+ * which batches A and B have been sent and C is queued.
+ *
+ * The append of A fails. The log then fails B too, and the clients of A and B get its error.
+ * - With LOG_DISK_FULL, neither was written. C is then sent with the sequence number that A had,
+ *   and has its own outcome.
+ * - With LOG_WRITE_FAILED, the group halts, and C and all later writes get the same error. This is
+ *   the only error after which a write may still take effect: the next start may find A or B in the
+ *   log, as the error's text says. Only a single node's log reports it.
+ *
+ * The node loses its leadership. The log never completes the appends of A and B, and `refuse` is
+ * called with NODE_NOT_LEADER. New writes are refused at admission, but C waits (invariant 1). The
+ * apply loop now follows the log, which may contain neither A nor B, only A, or both.
+ * - `take` recognizes a batch that is in the log. It is applied, and gets its normal replies.
+ * - `giveUp` fails the others with CLUSTERDOWN once they can no longer arrive, because another
+ *   leader's entry has taken their place or the log's end is final. C then gets CLUSTERDOWN too.
+ * - If the log does not reveal the outcome in time (`cluster/leadership.ts`), `abandon` closes the
+ *   connections that wait for A or B without a reply. These writes may or may not be executed. C is
+ *   dropped with CLUSTER_NO_LEADER if that is safe (`takeUnsent`), and otherwise its connections
+ *   are closed too.
+ * - All this applies to this node's own clients. A connection that another node relays is closed as
+ *   soon as the leadership is lost, so its pending writes get no reply. So is that of a blocked
+ *   client (`servers/redis/server/leadership.ts`).
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -40,9 +92,30 @@ const sentBytesMax = 32 << 20;
 /** Limit on the total estimated change of all unapplied batches. */
 const growthMax = 128 << 20;
 /** Maximum number of retries for a batch. More would indicate a fault, so the batch then fails. */
-const returnsMax = 8;
+const retriesMax = 8;
 /** Maximum value of a timestamp's logical counter. */
 const logicalMax = 0xffff;
+
+/** Why the proposer cannot propose the next batch. */
+type Blocker =
+  /** `refuse` was called, so that waiting batches fail instead. */
+  | "refusing"
+  /** An entry has failed or was a no-op, and not all entries have been released yet. */
+  | "recovering"
+  /** A control entry has not been applied yet. It may change the keys and the session. */
+  | "control-in-flight"
+  | "entries-in-flight"
+  /** The open batch is empty, or is waiting for more writes. */
+  | "empty-queue"
+  /** `hold` was called, because this node is still registering as the leader. */
+  | "holding"
+  /** A control entry, or an `early` transaction, needs all earlier entries to be applied. */
+  | "earlier-batches"
+  | "bytes-in-flight"
+  /** The next control entry waits until the effects of the last one are durable. */
+  | "control-effects"
+  /** Unflushed data must fit into one run, even after a restart. */
+  | "unflushed-data";
 
 /** Describes the commands passed to `wroteEncoded`, numbered from 0. */
 export interface EncodedWrites {
@@ -68,20 +141,20 @@ export class Proposer {
   private readonly deps: ProposerDeps;
   private readonly pool = new BatchPool();
   private open: PendingBatch;
+  /** The `queued` batches, in order. */
   private readonly queue: PendingBatch[] = [];
-  /** The batches whose append has not completed, in order. */
+  /** The `sent` batches, in order. */
   private readonly sent: PendingBatch[] = [];
   private readonly appended: AppendDone = (error, index) => {
     const batch = this.sent.shift();
     // A log that is being closed may still refuse a batch that was abandoned.
-    if (batch !== undefined) this.completed(batch, error, index);
+    if (batch !== undefined) this.endAppend(batch, error, index);
   };
-  /**
-   * Number of entries that are not durable yet, and number of entries that are not released yet.
-   */
+  /** Number of proposed batches whose outcome is not settled yet, and their size. */
   private inFlight = 0;
-  private held = 0;
   private sentBytes = 0;
+  /** Number of batches between `propose` and `release`, which includes those in flight. */
+  private unreleased = 0;
   /** Number of unreleased batches that may contain a SWAPDB, and that contain expired keys. */
   swapping = 0;
   expiring = 0;
@@ -92,15 +165,14 @@ export class Proposer {
   written = 0;
   /** Estimated change of all unreleased batches. */
   private growing = 0;
-  private exclusive = false;
+  private hasControlInFlight = false;
+  /** True from a failure or a no-op until all batches have been released. */
   private recovering = false;
   /** A batch that could not be sealed. It is answered after the earlier ones. */
   private unsealed: { batch: PendingBatch; error: Error } | null = null;
-  /**
-   * No-op batches, in order. Once all batches are released, these are proposed again before any
-   * others.
-   */
+  /** The `retrying` batches, in order. They are proposed again before any others. */
   private readonly toRetry: PendingBatch[] = [];
+  /** True if `turn` will run at the end of this tick. */
   private scheduled = false;
   /** Timestamp of the last batch: milliseconds and a logical counter. */
   private lastMs = 0;
@@ -143,7 +215,7 @@ export class Proposer {
     for (let n = first; n < first + count; n++) writer.argument(buffer, starts[n], ends[n]);
     const calls = this.deps.probe.times(code, bytes);
     if (calls > 0) batch.time(code, args, calls);
-    this.added(batch, client, bytes);
+    this.noteAdded(batch, client, bytes);
   }
 
   /**
@@ -167,7 +239,7 @@ export class Proposer {
       if (calls > 0) batch.time(code, writes.argumentsOf(n), calls);
       if (n < count - 1) this.count(batch, client);
     }
-    this.added(batch, client, bytes);
+    this.noteAdded(batch, client, bytes);
   }
 
   /**
@@ -188,12 +260,12 @@ export class Proposer {
    * goes to a new batch, so that the state machine refuses none of them.
    */
   expect(bytes: number, units: number): void {
-    const { growth, keeps, swaps } = this.open;
+    const { growth, keepsPages, maySwap } = this.open;
     if (growth.bytes + bytes > this.changeMax || growth.units + units > this.unitsMax) {
       this.close();
       // The request may have set these marks.
-      if (keeps) this.keeps();
-      if (swaps) this.swaps();
+      if (keepsPages) this.keepPages();
+      if (maySwap) this.markSwap();
     }
     this.open.growth.bytes += bytes;
     this.open.growth.units += units;
@@ -210,25 +282,25 @@ export class Proposer {
   }
 
   /** Records the outcome of the next command in the audit log. */
-  audits(write: AuditedWrite): void {
+  audit(write: AuditedWrite): void {
     this.open.audited.set(this.open.writer.count, write);
   }
 
   /** Marks the open batch as possibly containing a SWAPDB. */
-  swaps(): void {
-    if (!this.open.swaps) this.swapping++;
-    this.open.swaps = true;
+  markSwap(): void {
+    if (!this.open.maySwap) this.swapping++;
+    this.open.maySwap = true;
   }
 
   /** Requires the open batch to be durable before it is applied, regardless of `appendfsync`. */
-  syncs(): void {
-    this.open.syncs = true;
+  requireSync(): void {
+    this.open.needsSync = true;
   }
 
   /** Prevents page eviction until the open batch has been applied. */
-  keeps(): void {
-    if (!this.open.keeps) this.keeping++;
-    this.open.keeps = true;
+  keepPages(): void {
+    if (!this.open.keepsPages) this.keeping++;
+    this.open.keepsPages = true;
   }
 
   /** True while pending writes rely on pages in memory. */
@@ -240,8 +312,8 @@ export class Proposer {
    * Proposes deleting whichever of these keys have expired. `code` selects another kind of removal.
    */
   expire(db: number, keys: readonly Buffer[], code?: number): void {
-    if (!this.open.expires) this.expiring++;
-    this.added(this.open, null, this.open.addExpired(db, keys, code));
+    if (!this.open.hasRemovals) this.expiring++;
+    this.noteAdded(this.open, null, this.open.addExpired(db, keys, code));
   }
 
   /** Starts a new batch if the next transaction needs one. Call before it marks the open batch. */
@@ -254,9 +326,9 @@ export class Proposer {
   transaction(
     client: Client,
     commands: readonly QueuedCommand[],
-    guard: TransactionGuard | null,
+    transactionGuard: TransactionGuard | null,
   ): void {
-    this.added(this.open, client, this.open.addTransaction(commands, guard));
+    this.noteAdded(this.open, client, this.open.addTransaction(commands, transactionGuard));
   }
 
   private count(batch: PendingBatch, client: Client | null): void {
@@ -266,7 +338,7 @@ export class Proposer {
     this.written++;
   }
 
-  private added(batch: PendingBatch, client: Client | null, bytes: number): void {
+  private noteAdded(batch: PendingBatch, client: Client | null, bytes: number): void {
     this.count(batch, client);
     batch.counted += bytes;
     this.bytes += bytes;
@@ -293,6 +365,7 @@ export class Proposer {
       this.close();
       const batch = this.pool.take();
       batch.control = { opens, build, applied, resolve, reject, payload: Buffer.alloc(0) };
+      batch.enter("queued");
       this.queue.push(batch);
       this.pump();
     });
@@ -301,43 +374,54 @@ export class Proposer {
   /** Closes the open batch. */
   private close(): void {
     if (this.open.empty) return;
+    this.open.enter("queued");
     this.queue.push(this.open);
     this.open = this.pool.take();
   }
 
+  /** The reason why the next batch cannot be proposed now, or null if it can. */
+  get blocker(): Blocker | null {
+    const { applier, flusher } = this.deps;
+    if (this.refusing !== null) return "refusing";
+    if (this.recovering) return "recovering";
+    if (this.hasControlInFlight) return "control-in-flight";
+    if (this.unreleased >= inFlightMax) return "entries-in-flight";
+    const batch = this.queue[0];
+    if (batch === undefined) return "empty-queue";
+    if (this.holding && !batch.isControl) return "holding";
+    if ((batch.isControl || batch.early.length > 0) && this.unreleased > 0)
+      return "earlier-batches";
+    if (this.inFlight > 0 && this.sentBytes + batch.counted > sentBytesMax)
+      return "bytes-in-flight";
+    if (batch.isControl) return applier.settling ? "control-effects" : null;
+    const growsTooMuch = this.growing > 0 && this.growing + batch.growth.bytes > growthMax;
+    return flusher.backpressure || growsTooMuch ? "unflushed-data" : null;
+  }
+
+  /** Proposes as many batches as possible. Called after each event that may remove a blocker. */
   private pump(): void {
     if (this.refusing !== null) {
       // Answer the batches that are already in the log first, to preserve the order of replies.
-      if (this.held === 0) this.failAll(this.refusing);
+      if (this.unreleased === 0) this.failAll(this.refusing);
       return;
     }
-    while (!this.recovering && !this.exclusive && this.held < inFlightMax) {
-      if (this.queue.length === 0 && !this.holding && !this.isDelayed) this.close();
-      if (this.holding) this.preferControl();
-      const batch = this.queue[0];
-      if (batch === undefined) break;
-      // A control entry may change keys and the session, so it waits until all earlier entries are
-      // released, and until the effects of the last control entry are durable.
-      if (batch.control !== null && (this.held > 0 || this.deps.applier.settling)) break;
-      if (batch.early.length > 0 && this.held > 0) break;
-      if (this.inFlight > 0 && this.sentBytes + batch.counted > sentBytesMax) break;
-      if (batch.control === null && (this.holding || this.waits(batch))) break;
-      this.queue.shift();
-      this.exclusive = batch.control !== null;
-      this.propose(batch);
+    for (;;) {
+      const { blocker } = this;
+      if (blocker === null) this.propose(this.queue.shift() as PendingBatch);
+      else if (!this.tryUnblock(blocker)) break;
     }
-    if (this.quiet) this.idle();
+    if (this.quiet) this.wakeIdleWaiters();
   }
 
-  private get isDelayed(): boolean {
+  /** Brings another batch to the front of the queue, if that helps. @returns true if it did. */
+  private tryUnblock(blocker: Blocker): boolean {
+    if (blocker === "holding") return this.preferControl();
+    if (blocker !== "empty-queue" || this.holding || this.open.empty) return false;
     const { clients, counted } = this.open;
-    return this.deps.commitDelay?.holds(clients.length, counted, this.held > 0, this.turn) === true;
-  }
-
-  /** Limits the unflushed data, which must fit into one run, even after a restart. */
-  private waits(batch: PendingBatch): boolean {
-    const growing = this.growing + batch.growth.bytes;
-    return this.deps.flusher.backpressure || (this.growing > 0 && growing > growthMax);
+    const isBusy = this.unreleased > 0;
+    if (this.deps.commitDelay?.holdOpen(clients.length, counted, isBusy, this.turn)) return false;
+    this.close();
+    return true;
   }
 
   /** Called after a flush, and when the effects of a control entry are durable. */
@@ -348,21 +432,22 @@ export class Proposer {
   /** True if no batch is open or pending, and all effects are durable. */
   get quiet(): boolean {
     const waiting = this.queue.length > 0 || !this.open.empty;
-    return this.held === 0 && !waiting && !this.deps.applier.settling;
+    return this.unreleased === 0 && !waiting && !this.deps.applier.settling;
   }
 
   private propose(batch: PendingBatch): void {
     const { clock, log, machine, sealer } = this.deps;
     const { control } = batch;
+    this.hasControlInFlight = control !== null;
     const opens = control?.opens ?? null;
     batch.session = opens ?? sealer.session;
     batch.seq = opens !== null ? 0 : this.nextSeq++;
     this.inFlight++;
     this.sentBytes += batch.counted;
     this.growing += batch.growth.bytes;
-    this.held++;
-    assert(this.held <= inFlightMax, "too many entries in flight");
-    assert(control === null || this.held === 1, "a control entry must be proposed alone");
+    this.unreleased++;
+    assert(this.unreleased <= inFlightMax, "too many entries in flight");
+    assert(control === null || this.unreleased === 1, "a control entry must be proposed alone");
     assert(batch.clients.length === batch.writer.count, "each command must have a client or null");
     try {
       batch.renewConditions();
@@ -372,9 +457,11 @@ export class Proposer {
       const entry = sealer.seal(batch, log);
       batch.sentMs = clock.monotonicMs();
       this.tap?.sent(batch, entry, control === null ? this.lastMs : machine.timeMs);
-      log.append(entry, this.appended, control === null && !batch.syncs);
+      log.append(entry, this.appended, control === null && !batch.needsSync);
+      batch.enter("sent");
       this.sent.push(batch);
     } catch (error) {
+      batch.enter("unsealed");
       this.recovering = true;
       this.unsealed = { batch, error: error as Error };
       this.failUnsealed();
@@ -400,7 +487,7 @@ export class Proposer {
   }
 
   /** Called when the commands of a batch have run, or will not run with its timestamp. */
-  ran(batch: PendingBatch): void {
+  noteRan(batch: PendingBatch): void {
     const at = this.renewing.indexOf(batch);
     if (at < 0) return;
     this.renewing.splice(at, 1);
@@ -408,10 +495,10 @@ export class Proposer {
   }
 
   private failUnsealed(): void {
-    if (this.unsealed === null || this.held > 1) return;
+    if (this.unsealed === null || this.unreleased > 1) return;
     const { batch, error } = this.unsealed;
     this.unsealed = null;
-    this.completed(batch, error, 0);
+    this.endAppend(batch, error, 0);
   }
 
   /**
@@ -423,6 +510,7 @@ export class Proposer {
     const batch = this.sent[0];
     if (batch === undefined || !equalBytes(batch.digest, digest)) return null;
     this.sent.shift();
+    batch.enter("committed");
     this.removeBytes(batch);
     return batch;
   }
@@ -437,7 +525,9 @@ export class Proposer {
     assert(this.bytes >= this.sentBytes, "more bytes are in flight than are pending");
   }
 
-  private completed(batch: PendingBatch, error: Error | null, index: number): void {
+  /** Passes a batch to the apply loop once its outcome is known. */
+  private endAppend(batch: PendingBatch, error: Error | null, index: number): void {
+    batch.enter(error === null ? "committed" : "failed");
     this.removeBytes(batch, index);
     if (error === null) {
       const { probe, clock } = this.deps;
@@ -463,7 +553,8 @@ export class Proposer {
   retry(batch: PendingBatch, admission: Admission): boolean {
     const behind = admission === "gap" && this.toRetry.length > 0;
     if (admission !== "clear-after-cutover" && !behind) return false;
-    if (batch.control !== null || ++batch.returns > returnsMax) return false;
+    if (batch.control !== null || ++batch.retries > retriesMax) return false;
+    batch.enter("retrying");
     this.recovering = true;
     this.bytes += batch.counted;
     this.toRetry.push(batch);
@@ -472,17 +563,21 @@ export class Proposer {
 
   /** Called when the batch was applied or answered, or will be proposed again. */
   release(batch: PendingBatch): void {
-    this.ran(batch);
-    this.held--;
-    assert(this.held >= this.inFlight, "a batch was released twice, or while it was in flight");
+    this.noteRan(batch);
+    this.unreleased--;
+    assert(
+      this.unreleased >= this.inFlight,
+      "a batch was released twice, or while it was in flight",
+    );
     this.growing -= batch.growth.bytes;
     this.deps.commitDelay?.answered(batch.clients.length, batch.counted, this.writes, batch.sentMs);
-    if (batch.control !== null) this.exclusive = false;
-    if (this.toRetry.at(-1) !== batch) this.recycle(batch);
+    if (batch.control !== null) this.hasControlInFlight = false;
+    if (batch.phase !== "retrying") this.recycle(batch);
     this.failUnsealed();
-    if (this.recovering && this.held === 0) {
+    if (this.recovering && this.unreleased === 0) {
       this.recovering = false;
       this.restart();
+      for (const retried of this.toRetry) retried.enter("queued");
       this.queue.unshift(...this.toRetry.splice(0));
     }
     this.pump();
@@ -500,10 +595,11 @@ export class Proposer {
     this.pump();
   }
 
-  /** Moves the first control entry ahead of the waiting batches. */
-  private preferControl(): void {
+  /** Moves the first control entry ahead of the waiting batches. @returns false if there is none. */
+  private preferControl(): boolean {
     const at = this.queue.findIndex(({ control }) => control !== null);
     if (at > 0) this.queue.unshift(...this.queue.splice(at, 1));
+    return at > 0;
   }
 
   /**
@@ -518,12 +614,7 @@ export class Proposer {
    * Fails the batches whose outcome is unknown. Call only once they can no longer reach the log.
    */
   giveUp(error: Error): void {
-    for (const batch of this.sent.splice(0)) {
-      this.removeBytes(batch);
-      this.recovering = true;
-      this.deps.applier.failed(batch, error);
-      this.release(batch);
-    }
+    for (const batch of this.sent.splice(0)) this.endAppend(batch, error, 0);
   }
 
   /** Monotonic time of the oldest append with an unknown outcome; Infinity if there is none. */
@@ -547,7 +638,7 @@ export class Proposer {
    */
   private takeUnsent(): PendingBatch[] {
     // An error must not overtake the reply to an earlier write of its client.
-    if (this.held !== this.sent.length || this.toRetry.length > 0) return [];
+    if (this.unreleased !== this.sent.length || this.toRetry.length > 0) return [];
     this.close();
     const unsent: PendingBatch[] = [];
     for (const batch of this.queue.splice(0)) {
@@ -561,11 +652,12 @@ export class Proposer {
   private failAll(error: Error): void {
     this.close();
     this.fail(this.queue.splice(0), error);
-    if (this.quiet) this.idle();
+    if (this.quiet) this.wakeIdleWaiters();
   }
 
   private fail(unsent: readonly PendingBatch[], error: Error): void {
     for (const batch of unsent) {
+      batch.enter("failed");
       this.bytes -= batch.counted;
       this.deps.applier.failed(batch, error);
       this.recycle(batch);
@@ -574,15 +666,15 @@ export class Proposer {
 
   private recycle(batch: PendingBatch): void {
     this.writes -= batch.clients.length;
-    if (batch.swaps) this.swapping--;
-    if (batch.expires) this.expiring--;
-    if (batch.keeps) this.keeping--;
+    if (batch.maySwap) this.swapping--;
+    if (batch.hasRemovals) this.expiring--;
+    if (batch.keepsPages) this.keeping--;
     assert(this.writes >= 0, "a batch was recycled twice");
     assert(Math.min(this.swapping, this.expiring, this.keeping) >= 0, "a mark was not counted");
     this.pool.give(batch);
   }
 
-  private idle(): void {
+  private wakeIdleWaiters(): void {
     for (const wake of this.idleWaiters.splice(0)) wake();
   }
 

@@ -12,24 +12,28 @@ import type { Proposer } from "../propose/proposer.ts";
 const overdueMsMax = 1000;
 
 export class ReadClock implements Clock {
-  readonly guard: ClockGuard;
+  readonly clockGuard: ClockGuard;
   private readonly proposer: Pick<Proposer, "pendingMs">;
   private readonly machine: { readonly timeMs: number };
 
-  constructor(guard: ClockGuard, proposer: ReadClock["proposer"], machine: ReadClock["machine"]) {
-    this.guard = guard;
+  constructor(
+    clockGuard: ClockGuard,
+    proposer: ReadClock["proposer"],
+    machine: ReadClock["machine"],
+  ) {
+    this.clockGuard = clockGuard;
     this.proposer = proposer;
     this.machine = machine;
   }
 
   nowMs(): number {
-    return this.at(this.guard.timeMs);
+    return this.at(this.clockGuard.timeMs);
   }
   monotonicMs(): number {
-    return this.guard.monotonicMs();
+    return this.clockGuard.monotonicMs();
   }
   sinceBootMs(): number {
-    return this.guard.sinceBootMs();
+    return this.clockGuard.sinceBootMs();
   }
 
   /** The time of a read, given a recent value of the group's time. */

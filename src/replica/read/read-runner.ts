@@ -16,6 +16,8 @@ import {
   listsKeys,
 } from "../../state/commands/command.ts";
 import { changesNothing, payForArguments } from "../../state/commands/dispatch.ts";
+import type { CommandRenames } from "../../state/commands/renames.ts";
+import { type LiveSubscribers, noSubscribers } from "../../state/commands/scripting/subscribers.ts";
 import type { Budget } from "../../state/keyspace/budget.ts";
 import { databasesMax } from "../../state/keyspace/encoding-limits.ts";
 import type { ScriptRuntime } from "../../state/lua/runtime.ts";
@@ -23,7 +25,13 @@ import { discardReply } from "../../state/machine/discard.ts";
 import { ScriptPermissions } from "../../state/machine/script-permissions.ts";
 import { type Activity, workKind } from "../api/activity.ts";
 import type { DiskWait } from "../api/disk-wait.ts";
-import type { Client, QueuedCommand, Requester, WatchToken } from "../api/engine-api.ts";
+import type {
+  Client,
+  QueuedCommand,
+  Requester,
+  WatchToken,
+  WriteOutcome,
+} from "../api/engine-api.ts";
 import type { Observers } from "../api/observers.ts";
 import type { CommandProbe } from "../counters/latency-probe.ts";
 import { commandErrorOf, halted, readError } from "../prepare/admission.ts";
@@ -112,6 +120,12 @@ export class ReadRunner implements Reader {
     return this.deps.observers;
   }
 
+  /** Gives read-only scripts the command names and the subscribers of the front ends. */
+  useFrontEnds(renames: CommandRenames, subscribers: LiveSubscribers | null): void {
+    this.inner.renames = renames;
+    this.inner.subscribers = subscribers ?? noSubscribers;
+  }
+
   noteProgress(): void {
     this.deps.watchdog?.noteProgress?.();
   }
@@ -128,9 +142,9 @@ export class ReadRunner implements Reader {
   /** The current time, read once per event loop tick and shared by all clients' commands. */
   private nowMs(): number {
     if (this.clockMs !== 0) return this.clockMs;
-    const { guard } = this.deps.clock;
-    this.clockMs = guard.timeMs;
-    this.latestMs = guard.latestMs;
+    const { clockGuard } = this.deps.clock;
+    this.clockMs = clockGuard.timeMs;
+    this.latestMs = clockGuard.latestMs;
     this.deps.defer(this.turnOver);
     return this.clockMs;
   }
@@ -238,7 +252,7 @@ export class ReadRunner implements Reader {
     if (this.listings.awaitsCatalog(spec, wait)) return;
     if (
       !this.cold.mayMiss(spec, db, args) ||
-      this.hasRecords(client, [{ spec, db, args, user }], [], wait)
+      this.loadRecords(client, [{ spec, db, args, user }], [], wait)
     )
       wait.rounds = wait.units = 0;
   }
@@ -247,7 +261,7 @@ export class ReadRunner implements Reader {
    * Runs the read commands without side effects, and looks up the watched keys.
    * @returns false if the client must wait for the disk.
    */
-  hasRecords(
+  loadRecords(
     client: Requester | null,
     commands: readonly Look[],
     watches: readonly WatchToken[],
@@ -343,8 +357,8 @@ export class ReadRunner implements Reader {
     commands: readonly QueuedCommand[],
     watches: readonly Token[],
     wait?: DiskWait,
-  ): void {
-    if (wait !== undefined && !this.hasRecords(client, commands, watches, wait)) return;
+  ): WriteOutcome {
+    if (wait !== undefined && !this.loadRecords(client, commands, watches, wait)) return "waiting";
     if (wait !== undefined) wait.rounds = wait.units = 0;
     if (this.watched.hold(watches)) {
       client.reply.array(commands.length);
@@ -361,5 +375,6 @@ export class ReadRunner implements Reader {
     } else client.reply.nilArray();
     client.endsTransaction?.();
     client.completed(1);
+    return "answered";
   }
 }

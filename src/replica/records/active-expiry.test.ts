@@ -39,14 +39,14 @@ test("expiry: 100,000 keys that expire at once are deleted without waiting for t
     engine.write(client, set, 0, Args.of(`k${n}`, "v", "EX", "1000"));
   await until(() => left === 0);
   aheadMs = 1_100_000;
-  await until(() => engine.counters().expiredKeys > 0);
+  await until(() => engine.statistics.counters().expiredKeys > 0);
   const tick = vi.spyOn(Maintenance.prototype, "tick").mockImplementation(() => {});
   onTestFinished(() => tick.mockRestore());
-  const goal = Math.min(100_000, engine.counters().expiredKeys + 40_000);
-  await until(() => engine.counters().expiredKeys >= goal);
+  const goal = Math.min(100_000, engine.statistics.counters().expiredKeys + 40_000);
+  await until(() => engine.statistics.counters().expiredKeys >= goal);
   tick.mockRestore();
-  await until(() => engine.counters().expiredKeys === 100_000);
-  expect(engine.databases()).toEqual([]);
+  await until(() => engine.statistics.counters().expiredKeys === 100_000);
+  expect(engine.statistics.databases()).toEqual([]);
   await node.close();
 });
 
@@ -75,7 +75,7 @@ test.for(["all", "some"] as const)(
     await rig.run("set", "early", "v", "EX", "100");
     await untilQuiet();
     aheadMs = 200_000;
-    await until(() => engine.counters().expiredKeys === 1);
+    await until(() => engine.statistics.counters().expiredKeys === 1);
     await rig.node.close();
   },
 );
@@ -86,7 +86,7 @@ test("expiry: the record of an uncached key is not read again for its deletion",
   await node.checkpoint();
   await node.engine.evictAll();
   const loadsByName = vi.spyOn(databasesOf(node).resident.source, "load");
-  await until(() => node.engine.counters().expiredKeys === 100);
+  await until(() => node.engine.statistics.counters().expiredKeys === 100);
   const [keyspace] = databasesOf(node).ids;
   expect(loadsByName.mock.calls.filter(([of]) => of === keyspace).length).toBe(0);
   await node.close();

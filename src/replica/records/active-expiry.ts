@@ -45,7 +45,7 @@ export class ExpiryCycle {
   private alive = 0;
   private readonly databases: Databases;
   private readonly store: Store;
-  private readonly source: RecordLoader;
+  private readonly recordLoader: RecordLoader;
   private readonly proposer: ExpiryProposer;
   private readonly fields: FieldExpiry;
   private readonly fetch: BackgroundFetch;
@@ -57,10 +57,15 @@ export class ExpiryCycle {
   /** True while `pass` runs. */
   private isPassing = false;
 
-  constructor(databases: Databases, store: Store, source: RecordLoader, proposer: ExpiryProposer) {
+  constructor(
+    databases: Databases,
+    store: Store,
+    recordLoader: RecordLoader,
+    proposer: ExpiryProposer,
+  ) {
     this.databases = databases;
     this.store = store;
-    this.source = source;
+    this.recordLoader = recordLoader;
     this.proposer = proposer;
     this.fetch = new BackgroundFetch(store.fetcher);
     this.fieldsFetch = new BackgroundFetch(store.fetcher);
@@ -145,7 +150,7 @@ export class ExpiryCycle {
    */
   private expiredRoot(physical: Buffer, nowMs: number): ReturnType<RecordLoader["loadPhysical"]> {
     try {
-      const root = this.source.loadPhysical(physical, 0);
+      const root = this.recordLoader.loadPhysical(physical, 0);
       return root === null || root.expireAt === 0 || root.expireAt > nowMs ? null : root;
     } catch (error) {
       if (!isStrongroomError(error)) throw error;

@@ -50,7 +50,7 @@ type Flushing = { readonly flushing: Int32Array };
 
 interface DirectoryDeps {
   readonly store: Store;
-  readonly source: RecordLoader;
+  readonly recordLoader: RecordLoader;
   readonly keys: PhysicalKeys;
 }
 
@@ -374,7 +374,7 @@ export class NodeKeyCatalog implements KeyCatalog {
     const { entries } = resident;
     const marked = this.marks.find(entries, physical);
     if (marked !== 0) return this.liveName(marked, nowMs);
-    const root = this.deps.source.loadPhysical(physical, 0);
+    const root = this.deps.recordLoader.loadPhysical(physical, 0);
     if (root === null) return null;
     const { buffer, keyStart, valueStart } = root;
     const hash = entries.hashOf(keyspace, buffer, keyStart, valueStart);

@@ -22,13 +22,13 @@ export function keysOf(spec: CommandSpec, args: Args): Buffer[] {
 /** Its methods must be called between the fetcher's `begin` and `end`. They never throw. */
 export class NamedRecords {
   private readonly databases: Databases;
-  private readonly source: RecordLoader;
+  private readonly recordLoader: RecordLoader;
   private readonly fetcher: Fetcher;
   private readonly budget = new Budget();
 
-  constructor(databases: Databases, source: RecordLoader, fetcher: Fetcher) {
+  constructor(databases: Databases, recordLoader: RecordLoader, fetcher: Fetcher) {
     this.databases = databases;
-    this.source = source;
+    this.recordLoader = recordLoader;
     this.fetcher = fetcher;
   }
 
@@ -45,7 +45,9 @@ export class NamedRecords {
     const { resident, ids } = this.databases;
     if (this.fetcher.isFull || db >= ids.length) return false;
     const id = resident.peek(ids[db], key, 0, key.length, 0);
-    return id === 0 ? this.source.want(ids[db], key) : id > 0 && hasPages(resident.entries, id);
+    return id === 0
+      ? this.recordLoader.want(ids[db], key)
+      : id > 0 && hasPages(resident.entries, id);
   }
 
   private ofPages(spec: CommandSpec, number: number, key: Buffer, args: Args): void {

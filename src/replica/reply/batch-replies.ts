@@ -198,7 +198,7 @@ export class BatchReplies implements BatchSink {
     this.transaction = (this.batch as PendingBatch).transactions.get(ordinal) ?? null;
     if (this.transaction === null) return;
     if (kept) reply.array(this.transaction.commands.length);
-    else if (this.transaction.guard?.retries() === true) this.last = null;
+    else if (this.transaction.transactionGuard?.retry() === true) this.last = null;
     else reply.nilArray();
   }
 

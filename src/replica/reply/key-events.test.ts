@@ -31,7 +31,7 @@ test("key events: a write reports an expired key, and its deletion does not", as
   expect(events.splice(0)).toEqual(["0 expired a", "0 expired b", "0 new b", "0 set b"]);
   resumeExpiry();
   await until(() => events.length > 0);
-  await until(() => node.node.engine.counters().expiredKeys === 2);
+  await until(() => node.node.engine.statistics.counters().expiredKeys === 2);
   expect(events).toEqual(["0 expired c"]);
   await node.node.close();
   const again = await openTestNode(disk);

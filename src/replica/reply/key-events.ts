@@ -50,10 +50,11 @@ export class KeyEventQueue implements KeyEventListener, ChangeObserver {
    * Beyond this size, a request's events are dropped. A subscriber would reach its output limit
    * first and be disconnected.
    */
-  bytesMax = Number.POSITIVE_INFINITY;
+  private readonly bytesMax: number;
   private bytes = 0;
 
-  constructor(databases: Databases, observers: Observers) {
+  constructor(databases: Databases, observers: Observers, bytesMax: number) {
+    this.bytesMax = bytesMax;
     this.databases = databases;
     this.observers = observers;
   }

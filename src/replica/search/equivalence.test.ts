@@ -73,9 +73,9 @@ test("search: results equal a plain evaluation after every kind of change", {
   await client.setUp(...schemas);
   const evict = async (): Promise<void> => {
     const { engine } = client.node.node;
-    const bytesMax = Math.floor(engine.dataSize().bytes * 0.8);
+    const bytesMax = Math.floor(engine.statistics.dataSize().bytes * 0.8);
     engine.setAccessPolicy({ ...defaultPolicy, name: "allkeys-random", bytesMax });
-    await until(() => engine.counters().evictedKeys > 0);
+    await until(() => engine.statistics.counters().evictedKeys > 0);
     engine.setAccessPolicy(defaultPolicy);
     await client.send("SET", "barrier", 1);
   };

@@ -28,7 +28,7 @@ import { ScanPending } from "../../state/search/query/vector-search.ts";
 import type { SearchMetrics } from "../api/api.ts";
 import { readInternalLocally } from "../api/call.ts";
 import type { DiskWait } from "../api/disk-wait.ts";
-import type { Client, QueuedCommand, ReplicaEngine } from "../api/engine-api.ts";
+import type { Client, QueuedCommand, ReplicaEngine, WriteOutcome } from "../api/engine-api.ts";
 import type { StateView } from "../api/replica-state.ts";
 import { keysOf } from "../records/named-records.ts";
 import { deleteDocuments, listingOf } from "./document-deletion.ts";
@@ -271,22 +271,23 @@ export class SearchService implements SearchContext {
   /**
    * Starts the work that a change of the definitions needs outside this group's log: asking the
    * other groups, or deleting documents. The arguments are those of `Engine.write`.
-   * @returns true if the client has got its reply, or must wait and then repeat its command.
+   * @returns null if there is no such work left, so that the command is proposed like any other.
    * @throws CommandError if that work has failed, or if the definition does not fit.
    */
-  takesChange(
+  startChange(
     client: Client,
     spec: CommandSpec,
     db: number,
     args: Args,
     user: string | null,
     wait?: DiskWait,
-  ): boolean {
+  ): WriteOutcome | null {
     const { isCoordinated = false } = client;
-    if (!isCoordinated && this.groups.takesChange(client, spec, db, args, wait)) return true;
+    const outcome = isCoordinated ? null : this.groups.startChange(client, spec, db, args, wait);
+    if (outcome !== null) return outcome;
     this.indexer.definitionMemory.admit([{ spec, args }]);
-    if (isCoordinated) return false;
-    return deletesDocuments(spec, args) && !this.hasDeleted(client, args, user, wait);
+    if (isCoordinated || !deletesDocuments(spec, args)) return null;
+    return this.deleteFirst(client, args, user, wait) ? null : "waiting";
   }
 
   /**
@@ -294,19 +295,19 @@ export class SearchService implements SearchContext {
    * @returns false if the client must wait, and then repeat its command.
    * @throws CommandError if the write is refused.
    */
-  admitsWrite(spec: CommandSpec, db: number, args: Args, wait?: DiskWait): boolean {
-    return !this.restrictsWrites || this.admitsKeys([{ spec, db, args }], wait, "");
+  admitWrite(spec: CommandSpec, db: number, args: Args, wait?: DiskWait): boolean {
+    return !this.restrictsWrites || this.admitKeys([{ spec, db, args }], wait, "");
   }
 
-  /** Like `admitsWrite`, for a transaction. */
-  admitsTransaction(requests: readonly Request[], wait?: DiskWait): boolean {
+  /** Like `admitWrite`, for a transaction. */
+  admitTransaction(requests: readonly Request[], wait?: DiskWait): boolean {
     this.groups.admitTransaction(requests);
     if (requests.some(({ spec, args }) => deletesDocuments(spec, args)))
       throw new CommandError(
         `${transactionRefused}FT.DROPINDEX DD is not allowed in a transaction`,
       );
     if (requests.some(({ spec }) => spec?.changesIndexes)) this.admitDefinitions(requests);
-    return !this.restrictsWrites || this.admitsKeys(requests, wait, transactionRefused);
+    return !this.restrictsWrites || this.admitKeys(requests, wait, transactionRefused);
   }
 
   private admitDefinitions(transaction: readonly Request[]): void {
@@ -319,7 +320,7 @@ export class SearchService implements SearchContext {
   }
 
   /** @param prefix - Precedes the error if an index has no room. */
-  private admitsKeys(requests: readonly Request[], wait: DiskWait | undefined, prefix: string) {
+  private admitKeys(requests: readonly Request[], wait: DiskWait | undefined, prefix: string) {
     const { indexer } = this;
     const affected = new Set<LocalIndex>();
     let grows = false;
@@ -345,7 +346,7 @@ export class SearchService implements SearchContext {
   }
 
   /** Starts the deletion for FT.DROPINDEX DD. @returns true once it has succeeded. */
-  private hasDeleted(client: Client, args: Args, user: string | null, wait?: DiskWait): boolean {
+  private deleteFirst(client: Client, args: Args, user: string | null, wait?: DiskWait): boolean {
     if (wait === undefined) throw new CommandError("ERR FT.DROPINDEX DD is not available here");
     if (this.deletion?.wait === wait) {
       const { error } = this.deletion;

@@ -23,7 +23,7 @@ import type { RecordLoader } from "../records/record-loader.ts";
 export interface StoredDocumentsDeps {
   readonly databases: Databases;
   readonly store: Pick<Store, "fetcher" | "isCold">;
-  readonly source: RecordLoader;
+  readonly recordLoader: RecordLoader;
   readonly catalog: KeyCatalog;
   readonly machine: { readonly timeMs: number };
 }
@@ -60,7 +60,7 @@ export class StoredDocuments implements DocumentReader {
 
   constructor(deps: StoredDocumentsDeps) {
     this.deps = deps;
-    this.named = new NamedRecords(deps.databases, deps.source, deps.store.fetcher);
+    this.named = new NamedRecords(deps.databases, deps.recordLoader, deps.store.fetcher);
   }
 
   get budget(): Budget {

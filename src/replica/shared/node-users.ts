@@ -45,6 +45,7 @@ export interface UserReplica {
   /** Null on a single node. */
   readonly cluster: object | null;
   readonly hasCaughtUp: boolean;
+  readonly hasCommand: (command: { readonly name: string }) => boolean;
   readonly engine: { readonly slots: GroupSlots };
 }
 
@@ -77,10 +78,15 @@ export class NodeUsers implements UserBarrier {
 
   /** Call once the first replica has replayed its log, or has halted or begun to wait. */
   constructor(replica: UserReplica, own: SharedUsers) {
-    const { peers, clock, scheduler, primitives } = replica.node;
+    const { peers, clock, scheduler, primitives, observers } = replica.node;
     this.replica = replica;
     this.own = own;
-    this.directory = new UserDirectory(own, primitives);
+    this.directory = new UserDirectory(own, primitives, (name) =>
+      this.replica.hasCommand({ name }),
+    );
+    this.directory.onChange = (name) => {
+      for (const observer of observers.all) observer.userChanged?.(name);
+    };
     const isSingle = replica.cluster === null;
     this.directory.isKnown = isSingle ? replica.state.haltedBy === null : replica.hasCaughtUp;
     const ask = (signal: AbortSignal) => this.ask(signal);

@@ -273,12 +273,12 @@ test("cold reads: expiry, eviction and the removal of pages fetch their records"
   const cache = await cool();
   await call("del long z");
   aheadMs = 102_000;
-  await until(() => node.engine.counters().expiredKeys === 40);
-  await until(() => node.engine.counters().expiredFields === 20);
+  await until(() => node.engine.statistics.counters().expiredKeys === 40);
+  await until(() => node.engine.statistics.counters().expiredFields === 20);
   await until(() => databases.resident.dropped.waiting === 0);
   await node.checkpoint();
   await call("config set maxmemory-policy allkeys-lru maxmemory 1");
-  await until(() => node.engine.counters().evictedKeys >= 20);
+  await until(() => node.engine.statistics.counters().evictedKeys >= 20);
   expect(cache.blockingReads).toBe(0);
 });
 

@@ -117,7 +117,7 @@ export interface ConnectionServer extends ServerContext {
    * True if every command needs additional checks because of MONITOR, CLIENT PAUSE or
    * `min-replicas-to-write`.
    */
-  readonly guardsAll: boolean;
+  readonly checksAll: boolean;
   /** True if other groups of the cluster own some of the hash slots. */
   readonly isDivided: boolean;
   readonly readLatency: ReadLatency;
@@ -132,8 +132,8 @@ export interface ConnectionServer extends ServerContext {
   /** Limits how long output can wait for a later reply, in case the log stalls. */
   flushSoon(connection: ParkedConnection): void;
   readonly writers: {
-    /** True if the connection may submit a write now. */
-    admits(connection: ParkedConnection): boolean;
+    /** @returns true if the connection may submit a write now. */
+    requestTurn(connection: ParkedConnection): boolean;
     /** Calls `connection.resume("engine-busy")` when it may. */
     add(connection: ParkedConnection): void;
     /** Call when the backpressure may have ended. */
@@ -159,8 +159,6 @@ export interface ConnectionServer extends ServerContext {
   errorText(error: unknown): string;
   /** @param text - Null if the error has already been counted for another command. */
   countError(entry: TableEntry | null, text: string | null): void;
-  /** Counts and shows a write that the engine has not accepted. @returns the error reply. */
-  writeFailed(client: ClientConnection, entry: TableEntry, args: Args, error: unknown): string;
   /**
    * The table rows for `fastCommands`, in the same order. A row is null if the command is not
    * served.

@@ -20,7 +20,7 @@ import type { Member } from "../../storage/log/cluster-log.ts";
 import type { AclFile } from "./acl-file.ts";
 import type { AclLog } from "./acl-log.ts";
 import type { ClientAddresses, ClientOrigin, ClusterAccess, TrackedReads } from "./cluster-api.ts";
-import type { Engine, QueuedCommand, WaitEnd, WatchToken } from "./engine-api.ts";
+import type { Engine, QueuedCommand, WaitEnd, WatchToken, WriteOutcome } from "./engine-api.ts";
 import type { Host } from "./host.ts";
 import type { Latency } from "./latency.ts";
 import type { OutputLimits } from "./output-limits.ts";
@@ -179,10 +179,10 @@ export interface ClientConnection {
    */
   synchronize(): Promise<void>;
   /**
-   * Passes the transaction to the engine, which writes the reply. Returns false if EXEC will run
+   * Passes the transaction to the engine, which writes the reply. If it is `waiting`, EXEC will run
    * again.
    */
-  submitExec(transaction: Transaction, watches: WatchToken[]): boolean;
+  submitExec(transaction: Transaction, watches: WatchToken[]): WriteOutcome;
   /** Discards replies while `muted`. */
   mute(muted: boolean): void;
   /** Must be called after a session change that affects the checks for later commands. */

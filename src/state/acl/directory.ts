@@ -128,12 +128,13 @@ export class UserDirectory {
   hasForeignPassword = false;
   /** False until a call of `noteFile` has succeeded. True if there was none. */
   hasNotedFile = true;
-  /** Set by the engine. Called with the name of a user who was changed or deleted. */
+  /** Set by the owner. Called with the name of a user who was changed or deleted. */
   onChange: (name: string) => void = () => {};
   /** False for a command that requires a higher feature level. */
-  hasCommand: (name: string) => boolean = () => true;
+  private readonly hasCommand: (name: string) => boolean;
 
-  constructor(shared: SharedUsers, host: Hasher) {
+  constructor(shared: SharedUsers, host: Hasher, hasCommand = (_name: string) => true) {
+    this.hasCommand = hasCommand;
     this.shared = shared;
     this.host = host;
     for (const name of shared.all.keys()) this.read(name);

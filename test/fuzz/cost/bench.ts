@@ -129,9 +129,8 @@ class Bench {
         this.error = error ?? "an error of a called command";
       },
     };
-    this.events = new KeyEventQueue(databases, { all: [listener] } as never);
     // A node has such a limit too, which follows from its memory.
-    this.events.bytesMax = 4 << 20;
+    this.events = new KeyEventQueue(databases, { all: [listener] } as never, 4 << 20);
     this.events.select();
     this.indexer = new Indexer({
       databases,
@@ -139,7 +138,7 @@ class Bench {
       machine: this.machine,
       // All records are in memory.
       store: { isCold: false, fetcher: { missedBytes: 0 } } as never,
-      source: null as never,
+      recordLoader: null as never,
       settings: smallNode,
       clock: { monotonicMs: () => 0 },
       alarm: () => {},

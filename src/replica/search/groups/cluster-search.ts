@@ -20,7 +20,7 @@ import {
 } from "../../../state/search/api.ts";
 import type { ClusterGroups } from "../../../storage/log/cluster-groups.ts";
 import type { DiskWait } from "../../api/disk-wait.ts";
-import type { Client, QueuedCommand, ReplicaEngine } from "../../api/engine-api.ts";
+import type { Client, QueuedCommand, ReplicaEngine, WriteOutcome } from "../../api/engine-api.ts";
 import type { LocalIndex } from "../local-index.ts";
 import { Coordinator, type CoordinatorDeps } from "./coordinator.ts";
 import { LocalGroup, type LocalGroupDeps } from "./local-group.ts";
@@ -150,20 +150,26 @@ export class ClusterSearch implements SearchGroups {
   /**
    * Takes over a change of the definitions if several groups share them. The arguments are those
    * of `Engine.write`.
-   * @returns true if the client must wait, or has got its reply.
+   * @returns null if this group makes the change alone.
    * @throws CommandError if the change has failed.
    */
-  takesChange(client: Client, spec: CommandSpec, db: number, args: Args, wait?: DiskWait): boolean {
+  startChange(
+    client: Client,
+    spec: CommandSpec,
+    db: number,
+    args: Args,
+    wait?: DiskWait,
+  ): WriteOutcome | null {
     const { coordinator } = this;
-    if (coordinator === null) return false;
+    if (coordinator === null) return null;
     const outcome = this.take(wait);
     if (outcome !== null) {
       if (outcome.error !== null) throw outcome.error;
       client.reply.ok();
       client.completed(1);
-      return true;
+      return "answered";
     }
-    if (!this.areSeveral) return false;
+    if (!this.areSeveral) return null;
     if (wait === undefined) throw new CommandError(`ERR ${notInTransaction}`);
     const words = Array.from({ length: args.count }, (_, n) => Buffer.from(args.bytes(n)));
     const command = { command: spec.name, args: words, db, userName: client.userName ?? null };
@@ -175,7 +181,7 @@ export class ClusterSearch implements SearchGroups {
       wait,
       changed.then(() => []),
     );
-    return true;
+    return "waiting";
   }
 
   /** @throws CommandError if the transaction would change the definitions in this group alone. */

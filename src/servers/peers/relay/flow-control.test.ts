@@ -74,7 +74,7 @@ test.for([
 ] as const)("blocking: a client that leaves the $node during $hold takes nothing", async (each) => {
   const pair = new RelayPair();
   const { engine } = pair.leader;
-  const write = vi.spyOn(engine, "write").mockReturnValue();
+  const write = vi.spyOn(engine, "write").mockReturnValue("proposed");
   const admin = pair.leader.connect();
   if (each.hold === "backpressure") engine.busy = true;
   else admin.call("client pause 100000 write");
@@ -96,7 +96,7 @@ test.for([
 
 test("blocking: a client that leaves during an election takes nothing", async () => {
   const pair = new RelayPair();
-  const write = vi.spyOn(pair.leader.engine, "write").mockReturnValue();
+  const write = vi.spyOn(pair.leader.engine, "write").mockReturnValue("proposed");
   pair.views[1].lead(null);
   const leaving = pair.follower.connect();
   const staying = pair.follower.connect();

@@ -23,7 +23,7 @@ import type {
   Transport,
 } from "../connection-api.ts";
 import type { ClientMemory, Session, TableEntry, Transaction } from "../context.ts";
-import type { Client, QueuedCommand, WaitEnd, WatchToken } from "../engine-api.ts";
+import type { Client, QueuedCommand, WaitEnd, WatchToken, WriteOutcome } from "../engine-api.ts";
 import { showExec, showWrite } from "../monitor/monitor.ts";
 import { noLeader, type RelayedConnection } from "./client-relay.ts";
 import { mayBlock } from "./command-checks.ts";
@@ -179,7 +179,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
   }
 
   get readsAtOnce(): boolean {
-    return this.wait.isRunning && this.idle && !this.dispatch.isGuarded;
+    return this.wait.isRunning && this.idle && !this.dispatch.needsAllChecks;
   }
 
   /** Processes bytes from the socket. They are valid during the call. */
@@ -468,7 +468,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
     return this.wait.isRunning && this.idle && pendingBytes === 0;
   }
 
-  submitExec(transaction: Transaction, watches: WatchToken[]): boolean {
+  submitExec(transaction: Transaction, watches: WatchToken[]): WriteOutcome {
     return this.dispatch.submitExec(transaction, watches);
   }
 

@@ -1,8 +1,30 @@
 /**
- * Runs the commands of one connection. Each command is checked, and then executed, queued in a
- * transaction, submitted to the engine or relayed to the leader. Hazard: replies must keep the
- * order of their commands, so those behind a pending write wait in `order`. Arguments are views
- * into a buffer that is reused, so every waiting command needs a copy.
+ * Runs the commands of one connection. Each command is checked, and then takes one of these ways:
+ *
+ * - It is answered or refused. If earlier writes are pending, its reply waits for them in `order`.
+ * - It is queued in a transaction.
+ * - It is submitted to the engine, or relayed to the leader, and is then pending until `completed`.
+ * - It waits, and has had no effect so far. The connection stops parsing (`wait-state.ts`), and
+ *   `resume` later runs the command again, with all checks.
+ *
+ * A data command can wait for earlier replies (`order`), for its turn under backpressure
+ * (`engine-busy`), for a confirmation of the leadership (`barrier`), and for its records (`disk`).
+ *
+ * Invariants:
+ *
+ * 1. Replies keep the order of their commands, and a read sees the connection's earlier writes but
+ *    not its later ones. So a read behind a pending write runs inside `completed`.
+ * 2. `order` counts exactly the requests that the engine has completed or will complete. A request
+ *    is counted before it is submitted, because the engine may answer it during the call.
+ * 3. A command is counted once in the statistics, however often it has waited.
+ * 4. Arguments are views into a buffer that is reused, so every waiting command needs a copy.
+ *
+ * Example: a client sends `SET a 1`, `APPEND b x` and `GET a` together, and the record of `b` is on
+ * disk and corrupted. SET is `proposed`. APPEND is `waiting`, so it is no longer counted, and GET
+ * is not parsed yet. Once the record has been fetched, APPEND runs again, and the engine throws. If
+ * SET is still pending, the error waits behind it, and so does GET. The client receives `OK`, then
+ * `ERR [NODE_RECORD_NEEDED] …`, and then `1`. Had the record been intact, the second reply would
+ * have been the new length, and the client would have noticed only the delay.
  * @module
  */
 
@@ -11,7 +33,7 @@ import type { Reply } from "../../../resp/reply.ts";
 import type { RespWriter } from "../../../resp/writer.ts";
 import { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
-import { arityFits, arityText } from "../../../state/commands/errors.ts";
+import { arityFits, arityText, outOfMemory } from "../../../state/commands/errors.ts";
 import type {
   ConnectionServer,
   ParkedConnection,
@@ -19,7 +41,8 @@ import type {
   Transport,
 } from "../connection-api.ts";
 import type { TableEntry, Transaction } from "../context.ts";
-import type { Client, DiskWait, WatchToken } from "../engine-api.ts";
+import type { Client, DiskWait, WatchToken, WriteOutcome } from "../engine-api.ts";
+import { showCommand } from "../monitor/monitor.ts";
 import { endCaching, notes } from "../tracking.ts";
 import { ClientRelay, type RelayedConnection } from "./client-relay.ts";
 import {
@@ -73,6 +96,12 @@ type DispatchClient = RelayedConnection &
     readonly scriptUser: string | null;
   };
 
+/**
+ * How an attempt to run a data command has ended. Either it counts as `called` or as `rejected` in
+ * INFO commandstats, or it has had no effect and runs again after the wait with this name.
+ */
+type Attempt = "called" | "rejected" | "barrier" | "disk";
+
 /** Only the connection changes its waiting state. */
 type WaitView = Readonly<Pick<WaitState, "command" | "isRunning">>;
 
@@ -86,8 +115,8 @@ export class Dispatcher {
   private readonly fast: FastCommands;
   private readonly diskWait: DiskWait;
   private readonly args = new Args();
-  /** Commands need further checks. */
-  private guarded = false;
+  /** True if the session, or a draining relay, makes data commands need further checks. */
+  private sessionNeedsChecks = false;
   /** True if this node has confirmed its leadership since the current commands arrived. */
   private confirmed = false;
   /** True if the current write has had its turn, and has since waited only to read. */
@@ -126,7 +155,7 @@ export class Dispatcher {
     this.parser.authenticated = !isUnknown;
     this.restricted = !session.user.unrestricted;
     this.tracked = session.tracking !== null && session.tracking.mode !== "broadcast";
-    this.guarded = isUnknown || needsChecks(session) || this.relay?.isDraining === true;
+    this.sessionNeedsChecks = isUnknown || needsChecks(session) || this.relay?.isDraining === true;
   }
 
   /** The user whose permissions apply to scripts, or null if everything is allowed. */
@@ -135,8 +164,8 @@ export class Dispatcher {
   }
 
   /** True if a data command needs more than the usual checks. */
-  get isGuarded(): boolean {
-    return this.guarded || this.server.guardsAll;
+  get needsAllChecks(): boolean {
+    return this.sessionNeedsChecks || this.server.checksAll;
   }
 
   /**
@@ -149,7 +178,7 @@ export class Dispatcher {
     this.admitted = isConfirmed || from === "disk";
     if (isConfirmed) this.confirmed = true;
     if (command !== null && refusal !== null) this.refuse(command.entry, refusal);
-    else if (command !== null) this.guard(command.entry, command.args, from === "login");
+    else if (command !== null) this.performChecked(command.entry, command.args, from === "login");
     // A barrier is valid for only one command, because later ones may have arrived after it began.
     if (isConfirmed) this.confirmed = false;
     this.admitted = false;
@@ -171,7 +200,7 @@ export class Dispatcher {
 
   /** Runs the next commands on the fast path. @returns false if it takes none. */
   performFast(): boolean {
-    return !this.isGuarded && this.fast.run(this.restricted, this.tracked);
+    return !this.needsAllChecks && this.fast.run(this.restricted, this.tracked);
   }
 
   /** @returns false if no complete command has been received. */
@@ -196,7 +225,7 @@ export class Dispatcher {
     if (entry === null && isHttp(parser.buffer, parser.starts[0], parser.ends[0])) client.kill();
     else if (entry === null) this.refuse(null, unknownCommand(parser));
     else if (!arityFits(entry.arity, args.count)) this.refuse(entry, arityText(entry.name));
-    else if (this.isGuarded || !isPlainData(entry)) this.guard(entry, args);
+    else if (this.needsAllChecks || !isPlainData(entry)) this.performChecked(entry, args);
     else {
       client.lastCommand = entry.name;
       const isChecked = this.restricted || server.isDivided;
@@ -207,7 +236,7 @@ export class Dispatcher {
   }
 
   /** Runs a command with all checks. `args` begin after its name. */
-  private guard(entry: TableEntry, args: Args, isLoginConfirmed = false): void {
+  private performChecked(entry: TableEntry, args: Args, isLoginConfirmed = false): void {
     const { client, server } = this;
     const { session } = client;
     if (this.relay?.isDraining === true) {
@@ -291,86 +320,103 @@ export class Dispatcher {
   private performData(entry: TableEntry, args: Args, db: number): void {
     const { client } = this;
     // CLIENT CACHING must still be valid when the command runs.
-    if (!this.order.idle && ((this.tracked && this.guarded) || mayWaitLong(entry.spec!))) {
+    if (
+      !this.order.idle &&
+      ((this.tracked && this.sessionNeedsChecks) || mayWaitLong(entry.spec!))
+    ) {
       client.waitWith("order", entry, args);
       return;
     }
-    const { engine } = this.server;
-    const { diskWait } = this;
     const spec = specFor(entry, args);
     const isWrite = entry.isWrite || spec !== entry.spec;
-    if (isWrite && this.awaitsTurn(entry, args)) return;
-    entry.stats.calls++;
+    if (isWrite && !this.requestTurn(entry, args)) return;
+    const { engine } = this.server;
     const isRead =
-      !isWrite || (this.order.idle && engine.changesNothing(client, spec, db, args, diskWait));
-    if (!isRead) this.submit(entry, args, db, spec);
-    else if (!this.mayRead()) {
-      entry.stats.calls--;
-      client.waitWith("barrier", entry, args);
-    } else if (this.order.idle) this.read(entry, args, db, diskWait);
-    else {
-      engine.prepareRead(client, spec, db, args, this.scriptUser, diskWait);
-      if (!diskWait.isWaiting) this.order.deferRead(entry, copyArgs(args), db);
-      this.boundDeferred();
-    }
-    if (diskWait.isWaiting) this.awaitDisk(entry, args);
+      !isWrite || (this.order.idle && engine.changesNothing(client, spec, db, args, this.diskWait));
+    const attempt = isRead
+      ? this.attemptRead(entry, args, db, spec)
+      : this.attemptWrite(entry, args, db, spec);
+    if (attempt === "called") entry.stats.calls++;
+    else if (attempt === "rejected") entry.stats.rejected++;
+    else client.waitWith(attempt, entry, args);
   }
 
-  /** Makes a write wait while the engine applies backpressure. @returns whether it waits. */
-  private awaitsTurn(entry: TableEntry, args: Args): boolean {
+  /** Obtains the turn for a write, or else makes it wait. @returns false if it waits. */
+  private requestTurn(entry: TableEntry, args: Args): boolean {
     const { client, server } = this;
-    if (this.admitted || server.writers.admits(client)) return false;
+    if (this.admitted || server.writers.requestTurn(client)) return true;
     client.waitWith("engine-busy", entry, args);
     server.writers.add(client);
-    return true;
+    return false;
   }
 
-  /** The command has had no effect. It runs again, with all checks. */
-  private awaitDisk(entry: TableEntry, args: Args): void {
-    entry.stats.calls--;
-    this.client.waitWith("disk", entry, args);
+  /** Runs a read, or defers it until the earlier writes have been answered. */
+  private attemptRead(entry: TableEntry, args: Args, db: number, spec: CommandSpec): Attempt {
+    const { diskWait, order } = this;
+    if (!this.confirmLeadership()) return "barrier";
+    if (order.idle) this.read(entry, args, db, diskWait);
+    else {
+      this.server.engine.prepareRead(this.client, spec, db, args, this.scriptUser, diskWait);
+      if (!diskWait.isWaiting) order.deferRead(entry, copyArgs(args), db);
+      this.boundDeferred();
+    }
+    return diskWait.isWaiting ? "disk" : "called";
   }
 
   /** If false, `readReady` is called later. It reads two clocks, so a pipeline checks once. */
-  private mayRead(): boolean {
+  private confirmLeadership(): boolean {
     if (this.confirmed || this.client.session.localReads) return true;
     this.confirmed = this.server.engine.mayRead(this.client);
     return this.confirmed;
   }
 
-  private submit(entry: TableEntry, args: Args, db: number, spec: CommandSpec): void {
-    const { client } = this;
-    this.order.submitted++;
+  private attemptWrite(entry: TableEntry, args: Args, db: number, spec: CommandSpec): Attempt {
+    const { client, server, order } = this;
+    let outcome: WriteOutcome | "refused" = "refused";
+    let refusal: unknown = null;
+    order.beginSubmission();
     const isNoted = this.tracked && notes(client.session, entry);
-    if (isNoted) this.server.tracking.noteLater(client, entry, copyArgs(args));
+    if (isNoted) server.tracking.noteLater(client, entry, copyArgs(args));
     try {
       if (spec.waits !== undefined) client.memory.requireRoomToWait(args);
-      this.server.engine.write(client, spec, db, args, this.scriptUser, this.diskWait);
-      if (this.diskWait.isWaiting) this.order.submitted--;
+      outcome = server.engine.write(client, spec, db, args, this.scriptUser, this.diskWait);
     } catch (error) {
-      this.order.submitted--;
-      const text = this.server.writeFailed(client, entry, args, error);
-      this.answer((reply) => reply.error(text));
+      refusal = error;
     }
-    if (isNoted && this.order.isAnswered) this.server.tracking.noteAnswered(client);
+    order.endSubmission(outcome);
+    let attempt: Attempt = outcome === "waiting" ? "disk" : "called";
+    if (outcome === "refused") attempt = this.answerRefused(entry, args, refusal);
+    if (isNoted && order.isAnswered) server.tracking.noteAnswered(client);
     if (isNoted) client.awaitOrder();
     // Later commands run after the reply, which may take arbitrarily long.
-    if (spec.waits !== undefined && !this.order.idle) client.awaitUnblocking();
+    if (spec.waits !== undefined && !order.idle) client.awaitUnblocking();
+    return attempt;
   }
 
-  submitExec(transaction: Transaction, watches: WatchToken[]): boolean {
-    const { client } = this;
-    this.order.submitted++;
+  /** Answers a write that the engine has refused. As in Redis, an OOM error is not a call. */
+  private answerRefused(entry: TableEntry, args: Args, error: unknown): Attempt {
+    const { client, server } = this;
+    const text = server.errorText(error);
+    const isRejected = text === outOfMemory || text.startsWith("OOM [NODE_INDEX_FULL]");
+    server.countError(isRejected ? null : entry, text);
+    if (!isRejected) showCommand(server, client, entry, args);
+    this.answer((reply) => reply.error(text));
+    return isRejected ? "rejected" : "called";
+  }
+
+  /** @throws CommandError if the transaction is refused, in which case the caller replies. */
+  submitExec(transaction: Transaction, watches: WatchToken[]): WriteOutcome {
+    const { client, order } = this;
+    let outcome: WriteOutcome | "refused" = "refused";
+    order.beginSubmission();
     try {
       const commands = checkedAgain(this.server, client, transaction.commands);
-      this.server.engine.exec(client, commands, watches, this.diskWait);
-    } catch (error) {
-      this.order.submitted--;
-      throw error;
+      outcome = this.server.engine.exec(client, commands, watches, this.diskWait);
+    } finally {
+      order.endSubmission(outcome);
     }
-    if (this.diskWait.isWaiting) this.order.submitted--;
     if (transaction.local || watches.length > 0) client.awaitOrder();
-    return !this.diskWait.isWaiting;
+    return outcome;
   }
 
   private read(entry: TableEntry, args: Args, db: number, wait?: DiskWait): void {
@@ -437,12 +483,13 @@ export class Dispatcher {
       client.waitWith("order", entry, args);
       return;
     }
-    if (reads && !this.mayRead()) {
+    if (reads && !this.confirmLeadership()) {
       client.waitWith("barrier", entry, args);
       return;
     }
     const writes = entry.name === "exec" && client.session.transaction?.writes === true;
-    if (writes && this.awaitsTurn(entry, args)) return;
+    if (writes && !this.requestTurn(entry, args)) return;
+    // INFO and CONFIG RESETSTAT see the statistics, so a server command is counted before it runs.
     // The leader counts the MULTI of a relayed transaction.
     if (!begins || !this.server.relays) entry.stats.calls++;
     if (begins) this.acknowledge((reply) => this.server.run(client, entry, args, reply));
@@ -452,7 +499,10 @@ export class Dispatcher {
       const pending = this.server.run(client, entry, args, client.writer);
       if (pending !== null) client.awaitPromise(pending, entry.flags.has("blocking"));
     }
-    if (this.diskWait.isWaiting) this.awaitDisk(entry, args);
+    if (!this.diskWait.isWaiting) return;
+    // The command has had no effect. It runs again, and is counted then.
+    entry.stats.calls--;
+    client.waitWith("disk", entry, args);
   }
 
   /** CLIENT REPLY SKIP: discards this command's reply. Returns false if the command must wait. */

@@ -134,7 +134,7 @@ export class FastCommands {
     const { client } = this;
     let end = from;
     while (end < count && !path.scanned.isRead(end)) end++;
-    if (end === from || client.ending || !this.server.writers.admits(client)) return 0;
+    if (end === from || client.ending || !this.server.writers.requestTurn(client)) return 0;
     const submitted = path.write(client, client.session.db, from, end);
     this.order.submitted += submitted;
     return submitted;

@@ -7,6 +7,7 @@
 import type { Reply } from "../../../resp/reply.ts";
 import type { Args } from "../../../state/commands/args.ts";
 import type { CommandTable, TableEntry } from "../context.ts";
+import type { WriteOutcome } from "../engine-api.ts";
 import type { Arrival, ReadTimer } from "../read-latency.ts";
 import { copyArgs } from "./copy-args.ts";
 import { RecordedReply } from "./recorded-reply.ts";
@@ -55,6 +56,19 @@ export class ReplyQueue {
 
   constructor(timer: ReadTimer) {
     this.timer = timer;
+  }
+
+  /**
+   * Counts a request before it goes to the engine, which may complete it before the call returns.
+   * `endSubmission` must follow.
+   */
+  beginSubmission(): void {
+    this.submitted++;
+  }
+
+  /** Keeps the request counted only if the engine has completed it, or will do so. */
+  endSubmission(outcome: WriteOutcome | "refused"): void {
+    if (outcome === "waiting" || outcome === "refused") this.submitted--;
   }
 
   /** True if every submitted command has completed. */

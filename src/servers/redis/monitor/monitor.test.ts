@@ -21,7 +21,7 @@ test("monitoring: a closed connection cannot subscribe any more, even inside EXE
   monitor.settle();
   expect(monitor.transport.destroyed).toBe(true);
   expect(other.call("pubsub channels")).toBe("*0\r\n");
-  expect(server.redis.guardsAll).toBe(false);
+  expect(server.redis.checksAll).toBe(false);
 });
 
 test("monitoring: a monitor gets no second reply and cannot access keys", () => {
@@ -52,7 +52,7 @@ test("pause: CLIENT PAUSE WRITE delays writes and PUBLISH until it ends", () => 
     expect(other.call(...lines), lines.join()).toBe(early);
     server.host.advance(1100);
     other.settle();
-    expect(server.redis.guardsAll).toBe(false);
+    expect(server.redis.checksAll).toBe(false);
     other.transport.sent();
   }
 });

@@ -11,7 +11,7 @@ test("pause: a pause after CLIENT UNPAUSE has its own length", () => {
   server.host.advance(102);
   other.settle();
   expect(other.transport.sent()).toBe("+OK\r\n");
-  expect(server.redis.guardsAll).toBe(false);
+  expect(server.redis.checksAll).toBe(false);
 });
 
 test("pause: a second pause can only be longer and hold more than the first", () => {

@@ -19,7 +19,6 @@ import type { Reply } from "../../../resp/reply.ts";
 import type { UserDirectory } from "../../../state/acl/directory.ts";
 import type { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
-import { outOfMemory } from "../../../state/commands/errors.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import { fastCommands } from "../../../state/machine/fast-path/commands.ts";
 import type { AclFile } from "../acl-file.ts";
@@ -324,7 +323,7 @@ export class RedisServer implements ConnectionServer {
     return lacksReplicas(this);
   }
 
-  get guardsAll(): boolean {
+  get checksAll(): boolean {
     // This also excludes the sentinel port's clients from prefetching and the fast paths.
     if (this.dataServer !== null) return true;
     return this.relays || this.monitors.size > 0 || this.pause.active || this.lacksReplicas;
@@ -341,7 +340,7 @@ export class RedisServer implements ConnectionServer {
   resetStats(): void {
     this.statResets++;
     this.sampled.commands = this.sampled.inputBytes = this.sampled.outputBytes = 0;
-    this.engine.resetCounters();
+    this.engine.statistics.resetCounters();
     this.errorCounts.clear();
     this.aclLog.counts = noRefusals();
     for (const name of Object.keys(this.stats) as (keyof ServerStats)[]) this.stats[name] = 0;
@@ -415,17 +414,6 @@ export class RedisServer implements ConnectionServer {
     this.tracking.disable(connection);
     this.writers.forget(connection);
     this.pause.forget(connection);
-  }
-
-  writeFailed(client: ClientConnection, entry: TableEntry, args: Args, error: unknown): string {
-    const text = this.errorText(error);
-    const isRejected = text === outOfMemory || text.startsWith("OOM [NODE_INDEX_FULL]");
-    this.countError(isRejected ? null : entry, text);
-    if (isRejected) {
-      entry.stats.calls--;
-      entry.stats.rejected++;
-    } else showCommand(this, client, entry, args);
-    return text;
   }
 
   queue(

@@ -9,7 +9,7 @@ import type { Engine } from "../engine-api.ts";
 import type { Host } from "../host.ts";
 
 interface Server {
-  readonly engine: Pick<Engine, "busy">;
+  readonly engine: Pick<Engine, "busy" | "requestReady">;
   readonly host: Pick<Host, "clock" | "later" | "tick">;
   /** If true, writes go to another node, so they do not wait for this engine. */
   readonly relays: boolean;
@@ -29,8 +29,12 @@ export class WriterQueue {
     this.server = server;
   }
 
-  admits(connection: ParkedConnection): boolean {
-    return (this.waiting.size === 0 || connection === this.current) && !this.isBusy;
+  /** @returns false if earlier writers are waiting, or the engine is busy. */
+  requestTurn(connection: ParkedConnection): boolean {
+    if (this.waiting.size > 0 && connection !== this.current) return false;
+    if (!this.isBusy) return true;
+    this.server.engine.requestReady();
+    return false;
   }
 
   private get isBusy(): boolean {
@@ -56,7 +60,10 @@ export class WriterQueue {
     const { host } = this.server;
     const endMs = host.clock.monotonicMs() + turnMsMax;
     for (const connection of this.waiting) {
-      if (this.isBusy) break;
+      if (this.isBusy) {
+        this.server.engine.requestReady();
+        break;
+      }
       if (host.clock.monotonicMs() > endMs) return void host.later(0, this.resumeSome);
       this.waiting.delete(connection);
       this.current = connection;

@@ -32,6 +32,7 @@ import type {
   QueuedCommand,
   SharedSettings,
   WatchToken,
+  WriteOutcome,
 } from "../engine-api.ts";
 import type { Host } from "../host.ts";
 import { RedisServer } from "../server/server.ts";
@@ -51,7 +52,8 @@ export class FakeEngine implements Engine {
   readonly activity = new Activity();
   readonly blockOf = (): null => null;
   busy = false;
-  readonly defersWrite = (): boolean => false;
+  readonly requestReady = (): void => {};
+  readonly deferIfBusy = (): boolean => false;
   readonly observers = new Observers();
   readonly databaseCount = 16;
   readonly hasCaughtUp = true;
@@ -132,7 +134,7 @@ export class FakeEngine implements Engine {
     spec.run(context, spec.parse(args), reply);
   }
 
-  write(client: Client, spec: CommandSpec, db: number, args: Args): void {
+  write(client: Client, spec: CommandSpec, db: number, args: Args): WriteOutcome {
     spec.parse(args);
     const copy = copyArgs(args);
     const run = (reply: Reply): void => {
@@ -140,6 +142,7 @@ export class FakeEngine implements Engine {
       this.perform(spec, db, copy, reply);
     };
     this.pending.push({ client, run });
+    return "proposed";
   }
 
   prefetch(buffer: Buffer, starts: Int32Array, ends: Int32Array, _: Int32Array, count: number) {
@@ -175,7 +178,11 @@ export class FakeEngine implements Engine {
     return false;
   }
 
-  exec(client: Client, queue: readonly QueuedCommand[], watches: readonly WatchToken[]): void {
+  exec(
+    client: Client,
+    queue: readonly QueuedCommand[],
+    watches: readonly WatchToken[],
+  ): WriteOutcome {
     const run = (reply: Reply): void => {
       if (watches.some((watch) => this.version(watch) !== this.tokens.get(watch))) {
         reply.nilArray();
@@ -193,10 +200,11 @@ export class FakeEngine implements Engine {
     // As in the real engine: a transaction without writes has no log entry and runs at once.
     if (queue.some(({ spec }) => isWrite(spec))) {
       this.pending.push({ client, run });
-      return;
+      return "proposed";
     }
     run(client.reply);
     client.completed(1);
+    return "answered";
   }
 
   /** The watches that have not been released. */
@@ -243,35 +251,35 @@ export class FakeEngine implements Engine {
       featureLevelMax: 1,
     };
   }
-  counters(): ReturnType<Engine["counters"]> {
-    const none = {
-      expiredKeys: 0,
-      expiredFields: 0,
-      evictedKeys: 0,
-      corruptedRecords: 0,
-      fastPathCommands: 0,
-    };
-    return { ...none, stalePercent: 0, expiryLimited: 0, keyspaceHits: 0, keyspaceMisses: 0 };
-  }
-  resetCounters(): void {}
-  databases(): [] {
-    return [];
-  }
-  scripts(): ReturnType<Engine["scripts"]> {
-    const memory = { interpreter: 0, scripts: 0, libraries: 0 };
-    return { scripts: 0, libraries: 0, functions: 0, memory };
-  }
+  readonly statistics: Engine["statistics"] = {
+    counters() {
+      const none = {
+        expiredKeys: 0,
+        expiredFields: 0,
+        evictedKeys: 0,
+        corruptedRecords: 0,
+        fastPathCommands: 0,
+      };
+      return { ...none, stalePercent: 0, expiryLimited: 0, keyspaceHits: 0, keyspaceMisses: 0 };
+    },
+    resetCounters() {},
+    databases: () => [],
+    scripts() {
+      const memory = { interpreter: 0, scripts: 0, libraries: 0 };
+      return { scripts: 0, libraries: 0, functions: 0, memory };
+    },
+    saves() {
+      return { flushes: 0, lastTookMs: -1, storeFails: false, logFails: false, diskFreeBytes: 0 };
+    },
+    dataSize() {
+      const index = { records: 0, recordsMax: 1000 };
+      return { bytes: 0, peakBytes: 0, indexBytes: 0, index, isCached: true };
+    },
+  };
   checkpoint(): Promise<void> {
     return new Promise((resolve) => this.checkpoints.push(resolve));
   }
-  saves(): ReturnType<Engine["saves"]> {
-    return { flushes: 0, lastTookMs: -1, storeFails: false, logFails: false, diskFreeBytes: 0 };
-  }
   readonly isOutOfMemory = false;
-  dataSize() {
-    const index = { records: 0, recordsMax: 1000 };
-    return { bytes: 0, peakBytes: 0, indexBytes: 0, index, isCached: true };
-  }
   setAccessPolicy(): void {}
   evictAll(): Promise<void> {
     return Promise.resolve();

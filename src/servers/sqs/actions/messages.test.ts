@@ -367,11 +367,14 @@ test("long polling: the end of a delay or of a timeout wakes a receive", async (
 });
 
 test("queues: FLUSHALL leaves them, and they count neither as keys nor as hits", async () => {
-  sqs.test.node.engine.resetCounters();
+  sqs.test.node.engine.statistics.resetCounters();
   await sqs.create("apart");
   await sqs.send("apart", "m");
   expect(await sqs.test.run("dbsize")).toBe(":0\r\n");
   await sqs.test.run("flushall");
   expect(await sqs.bodies("apart")).toEqual(["m"]);
-  expect(sqs.test.node.engine.counters()).toMatchObject({ keyspaceHits: 0, keyspaceMisses: 0 });
+  expect(sqs.test.node.engine.statistics.counters()).toMatchObject({
+    keyspaceHits: 0,
+    keyspaceMisses: 0,
+  });
 });

@@ -29,7 +29,7 @@ export const exec = command({
     prepareExec(server, client, args);
     if (watches.length > 0) session.execWatches = watches;
     try {
-      if (client.submitExec(transaction, watches)) return;
+      if (client.submitExec(transaction, watches) !== "waiting") return;
     } catch (error) {
       releaseExecWatches(session);
       throw error;

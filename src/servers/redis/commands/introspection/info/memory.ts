@@ -20,10 +20,10 @@ function clientBytes(server: ServerContext): number {
 export function memoryStats(server: ServerContext): Figure[] {
   const process = server.host.processStats();
   const { resident } = server.engine.status();
-  const keys = server.engine.databases().reduce((sum, { keys: n }) => sum + n, 0);
-  const dataBytes = resident.bytes + server.engine.dataSize().indexBytes;
+  const keys = server.engine.statistics.databases().reduce((sum, { keys: n }) => sum + n, 0);
+  const dataBytes = resident.bytes + server.engine.statistics.dataSize().indexBytes;
   const used = process.heapBytes + dataBytes;
-  const scripts = server.engine.scripts();
+  const scripts = server.engine.statistics.scripts();
   return [
     ["peak.allocated", process.rssBytesPeak],
     ["total.allocated", used],
@@ -80,7 +80,7 @@ function allocatorFields(used: number, reserved: number, rss: number): Field[] {
 
 /** One interpreter runs both scripts and functions. Its memory is reported under scripts. */
 function scriptFields(server: ServerContext): Field[] {
-  const { scripts, libraries, functions, memory } = server.engine.scripts();
+  const { scripts, libraries, functions, memory } = server.engine.statistics.scripts();
   return [
     ["used_memory_lua", memory.interpreter],
     ["used_memory_vm_eval", memory.interpreter],
@@ -100,7 +100,7 @@ export function memorySection(server: ServerContext): Field[] {
   const process = server.host.processStats();
   const { rssBytes, heapBytes } = process;
   const { resident } = server.engine.status();
-  const data = server.engine.dataSize();
+  const data = server.engine.statistics.dataSize();
   const used = heapBytes + resident.bytes + data.indexBytes;
   const reserved = process.heapReservedBytes + resident.bytes + data.indexBytes;
   return [

@@ -84,7 +84,7 @@ function clientsSection(server: ServerContext): Field[] {
 
 function persistenceSection({ engine }: ServerContext): Field[] {
   const { log, store, appliedIndex, durableIndex } = engine.status();
-  const { flushes, lastTookMs, storeFails, logFails, diskFreeBytes } = engine.saves();
+  const { flushes, lastTookMs, storeFails, logFails, diskFreeBytes } = engine.statistics.saves();
   return [
     ["loading", 0],
     ["async_loading", 0],
@@ -141,7 +141,7 @@ function statsSection(server: ServerContext): Field[] {
   const pubsub = actsAsOne(server) ? server.pubsub.group : server.pubsub;
   const tracked = tracking.counts;
   const replicas = engine.redisReplicas?.status();
-  const counters = engine.counters();
+  const counters = engine.statistics.counters();
   return [
     ["total_connections_received", stats.connections],
     ["total_commands_processed", server.commandCount],
@@ -254,7 +254,7 @@ function latencyStatsSection({ table, latency }: ServerContext): Field[] {
 }
 
 function keyspaceSection({ engine }: ServerContext): Field[] {
-  return engine
+  return engine.statistics
     .databases()
     .filter(({ keys }) => keys > 0)
     .map(({ db, keys, expires, lifetimeMs }) => [
