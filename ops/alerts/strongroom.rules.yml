@@ -3,14 +3,24 @@
 groups:
   - name: strongroom
     rules:
-      - alert: StrongroomHalted
-        expr: 'strongroom_state{state="halted"} == 1'
+      # These two rules cover every alarm in docs/alarms.md. The node decides how long an alarm is
+      # active, so they also fire for one that was raised before the first scrape.
+      - alert: StrongroomAlarmCritical
+        expr: 'strongroom_alarm_active{severity="critical"} > 0'
         for: 0m
         labels:
           severity: critical
         annotations:
-          summary: 'The node has halted and executes no commands'
-          description: '`strongroom status` shows the log entry and the reason. See docs/operations/failed-entries.md'
+          summary: 'The alarm {{ $labels.event }} is active'
+          description: '`strongroom health` shows the details and the remedy. See docs/alarms.md#{{ $labels.event }}'
+      - alert: StrongroomAlarmWarning
+        expr: 'strongroom_alarm_active{severity="warning"} > 0'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The alarm {{ $labels.event }} is active'
+          description: '`strongroom health` shows the details and the remedy. See docs/alarms.md#{{ $labels.event }}'
       - alert: StrongroomWaiting
         expr: 'strongroom_state{state="waiting"} == 1'
         for: 1m
@@ -94,21 +104,13 @@ groups:
           summary: 'A certificate expires within 3 days, or has expired: {{ $labels.certificate }}'
           description: 'Replace its files, and send SIGHUP to the node. See docs/operations/certificates.md'
       - alert: StrongroomJobFailing
-        expr: 'strongroom_job_failing{name!~"(backup|erasure|kek-renewal|search-indexing).*"} > 0'
+        expr: 'strongroom_job_failing{alarm=""} > 0'
         for: 10m
         labels:
           severity: warning
         annotations:
           summary: 'The background job {{ $labels.name }} keeps failing'
           description: '`strongroom health` shows the error and its remedy'
-      - alert: StrongroomKeyIndexAlmostFull
-        expr: 'strongroom_store_index_records >= 0.9 * strongroom_store_index_records_limit'
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: 'The key index uses over 90% of its memory limit'
-          description: 'At 100%, keys are evicted or new ones fail with OOM. Delete keys, or add memory or a group. See docs/operations/sizing.md'
       - alert: StrongroomDiskAlmostFull
         expr: 'strongroom_disk_free_bytes < 4 * strongroom_disk_reserve_bytes'
         for: 10m
@@ -125,23 +127,6 @@ groups:
         annotations:
           summary: 'Stored records could not be decrypted'
           description: 'Run `strongroom verify` and compare the data with a backup. Do not delete anything'
-      - alert: StrongroomStoreDamaged
-        expr: 'strongroom_store_damaged_segments > 0'
-        for: 0m
-        labels:
-          severity: critical
-        annotations:
-          summary: 'Store segments are corrupted or unreadable'
-          description: 'Keep the directory. A cluster member repairs itself; `strongroom health` says what it waits for. See docs/operations/corruption.md'
-      # A start can find and repair corruption before the first scrape.
-      - alert: StrongroomCorruptionFound
-        expr: '(strongroom_alarms_total{event=~"store-corrupted|store-repaired|log-entry-corrupted|sidecar-rebuilt"} > 0 and ignoring(event) strongroom_uptime_seconds < 3600) or increase(strongroom_alarms_total{event=~"store-corrupted|store-repaired|log-entry-corrupted|sidecar-rebuilt"}[1h]) > 0'
-        for: 0m
-        labels:
-          severity: warning
-        annotations:
-          summary: 'A disk has corrupted the store, a log entry or the keyring file, even if it has been repaired since'
-          description: 'Check the disk, and who can write to it. See docs/operations/corruption.md'
       - alert: StrongroomNotEncrypted
         expr: 'strongroom_encryption_enabled == 0'
         for: 1h
@@ -166,14 +151,6 @@ groups:
         annotations:
           summary: 'The store still contains unencrypted data from before the migration'
           description: 'Run `strongroom keys rewrite 0`'
-      - alert: StrongroomKekUnhealthy
-        expr: 'strongroom_encryption_kek_healthy == 0'
-        for: 10m
-        labels:
-          severity: warning
-        annotations:
-          summary: 'A KEK does not respond; a restart that needs it would wait'
-          description: 'Read the reason in `strongroom keys status`'
       - alert: StrongroomKekLost
         expr: 'strongroom_encryption_kek_lost == 1'
         for: 1m
@@ -182,22 +159,6 @@ groups:
         annotations:
           summary: 'A KEK is lost: its key file was deleted or replaced, or the KMS refuses it'
           description: 'Do not stop the node. Restore the key, or add another KEK: `strongroom keys rewrap --add SPEC`'
-      - alert: StrongroomErasureBlocked
-        expr: 'strongroom_erasure_blocked > 0'
-        for: 15m
-        labels:
-          severity: warning
-        annotations:
-          summary: 'An erasure cannot continue, and gets no certificate'
-          description: '`strongroom erase status` shows the reason. See docs/operations/erasure.md'
-      - alert: StrongroomErasureLate
-        expr: 'strongroom_erasure_late > 0'
-        for: 5m
-        labels:
-          severity: critical
-        annotations:
-          summary: 'Erasure has used half of the time of a cycle, and may miss --erase-within'
-          description: '`strongroom erase status` shows the step. See docs/operations/erasure.md'
       - alert: StrongroomErasureDeadlineMissed
         expr: 'time() - strongroom_erasure_erased_before_timestamp_seconds > (strongroom_erasure_deadline_seconds > 0)'
         for: 5m
@@ -206,31 +167,6 @@ groups:
         annotations:
           summary: 'Data that was deleted longer ago than --erase-within may still be in a file'
           description: 'Remove the cause that `strongroom erase status` shows. See docs/operations/erasure.md'
-      # A node raises this alarm while it starts, so no scrape may have seen the counter at 0.
-      - alert: StrongroomEntryDropped
-        expr: '(strongroom_alarms_total{event="entry-dropped"} > 0 and ignoring(event) strongroom_uptime_seconds < 600) or increase(strongroom_alarms_total{event="entry-dropped"}[10m]) > 0'
-        for: 0m
-        labels:
-          severity: critical
-        annotations:
-          summary: 'A request has crashed the node, and its log entry was dropped'
-          description: 'The log names the user and the command. See docs/operations/failed-entries.md'
-      - alert: StrongroomWorkCrashed
-        expr: 'strongroom_alarms_total{event="work-crashed"} > 0 and ignoring(event) strongroom_uptime_seconds < 600'
-        for: 0m
-        labels:
-          severity: critical
-        annotations:
-          summary: 'A read, a subscription, a background job or an index has crashed the node'
-          description: 'The log names the owner of that work. See docs/operations/failed-entries.md'
-      - alert: StrongroomLocksSoon
-        expr: 'increase(strongroom_alarms_total{event="lock-soon"}[10m]) > 0'
-        for: 0m
-        labels:
-          severity: critical
-        annotations:
-          summary: 'No KEK opens the data keys; the node stops when --lock-without-kek has passed'
-          description: 'Repair the KEK, unless its owner has revoked it. See docs/operations/erasure.md'
       - alert: StrongroomBackupBehind
         expr: 'strongroom_backup_lag_seconds > 30'
         for: 1m
@@ -239,70 +175,6 @@ groups:
         annotations:
           summary: 'A restore would lack the last {{ $value | humanizeDuration }} of writes'
           description: '`strongroom status` names the reason. Repair the destination before --backup-hold is used up. See docs/operations/backup.md'
-      - alert: StrongroomBackupFails
-        expr: 'strongroom_backup_failing == 1'
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: 'Uploads, bases or the pruning of the backup fail'
-          description: '`strongroom status` names the reason. See docs/operations/backup.md'
-      - alert: StrongroomBackupGap
-        expr: 'increase(strongroom_alarms_total{event=~"backup-gap|backup-hold-ended"}[10m]) > 0'
-        for: 0m
-        labels:
-          severity: warning
-        annotations:
-          summary: 'The backup cannot restore the time of a failure of its destination'
-          description: 'Repair the destination, and consider a larger --backup-hold. See docs/operations/backup.md'
-      - alert: StrongroomRedisReplicaDropped
-        expr: 'increase(strongroom_alarms_total{event="redis-replica-dropped"}[10m]) > 0'
-        for: 0m
-        labels:
-          severity: warning
-        annotations:
-          summary: 'A Redis replica was disconnected, and may be missing recent writes'
-          description: 'The log of the node names the reason. See docs/moving-back-to-redis.md'
-      - alert: StrongroomBackupDisturbed
-        expr: 'increase(strongroom_alarms_total{event=~"backup-new-timeline|backup-damaged|backup-missing"}[10m]) > 0'
-        for: 0m
-        labels:
-          severity: critical
-        annotations:
-          summary: 'The backup has lost objects, a node runs without it, or another copy of the data writes to it'
-          description: 'Run `strongroom backup list` and `backup verify`, and look for a clone or a rule that expires objects. See docs/operations/backup.md'
-      - alert: StrongroomBackupNotShared
-        expr: 'increase(strongroom_alarms_total{event="backup-not-shared"}[15m]) > 0'
-        for: 0m
-        labels:
-          severity: warning
-        annotations:
-          summary: 'This node cannot read the backup that another node is writing'
-          description: 'Mount the same network directory on every machine, or use a bucket. See docs/operations/backup.md'
-      - alert: StrongroomUsersDiffer
-        expr: 'increase(strongroom_alarms_total{event="users-differ"}[15m]) > 0'
-        for: 0m
-        labels:
-          severity: warning
-        annotations:
-          summary: 'The groups have different ACL users, so a revoked login may still work'
-          description: 'Run `strongroom cluster sync-users --from GROUP`. See docs/operations/users.md'
-      - alert: StrongroomRotationFailed
-        expr: 'increase(strongroom_alarms_total{event="rotation-failed"}[10m]) > 0'
-        for: 0m
-        labels:
-          severity: warning
-        annotations:
-          summary: 'A key rotation fails; the node tries again every minute'
-          description: 'Read the reason in the log. See docs/operations/keks.md'
-      - alert: StrongroomKekRenewalFailed
-        expr: 'increase(strongroom_alarms_total{event="kek-renewal-failed"}[15m]) > 0'
-        for: 20m
-        labels:
-          severity: warning
-        annotations:
-          summary: 'The Vault token cannot be renewed; once it has expired, its KEK cannot start the node'
-          description: '`strongroom status` names the reason. See docs/operations/kek-vault.md'
       - alert: StrongroomNoKekHealthy
         expr: 'sum by (instance) (strongroom_encryption_kek_healthy) == 0'
         for: 10m
@@ -375,22 +247,6 @@ groups:
         annotations:
           summary: 'Client connections are rejected'
           description: 'Raise --maxclients, or find the application that opens so many connections'
-      - alert: StrongroomClockRefused
-        expr: 'increase(strongroom_alarm_codes_total{code=~"NODE_CLOCK_.*"}[10m]) > 0'
-        for: 0m
-        labels:
-          severity: warning
-        annotations:
-          summary: 'The system clock is far from the last commit, so writes are refused'
-          description: 'Correct the system clock'
-      - alert: StrongroomClockOutvoted
-        expr: 'increase(strongroom_alarms_total{event="clock-outvoted"}[10m]) > 0'
-        for: 0m
-        labels:
-          severity: warning
-        annotations:
-          summary: 'The system clock disagrees with the other clocks of its group'
-          description: 'Correct it, because a second wrong clock could expire keys early. See docs/operations/troubleshooting.md'
       - alert: StrongroomAuditLogFails
         expr: 'strongroom_audit_failing == 1 or increase(strongroom_audit_lost_total[10m]) > 0'
         for: 1m
@@ -399,22 +255,6 @@ groups:
         annotations:
           summary: 'The audit log cannot be written'
           description: 'Free disk space or correct the permissions of the file. See docs/operations/audit.md'
-      - alert: StrongroomSearchIndexSuspended
-        expr: 'strongroom_search_indexes{state="suspended"} > 0'
-        for: 0m
-        labels:
-          severity: critical
-        annotations:
-          summary: 'The node has suspended a search index, so its queries fail'
-          description: 'No data is lost. Drop the index or resume it. See docs/operations/failed-entries.md'
-      - alert: StrongroomSearchIndexDiscarded
-        expr: 'strongroom_search_indexes{state="discarded"} > 0'
-        for: 0m
-        labels:
-          severity: critical
-        annotations:
-          summary: 'The node has discarded a search index, so its queries fail'
-          description: 'No data is lost. Raise search-bytes-max or drop an index, and the node builds it again. See docs/search.md'
       - alert: StrongroomSearchMemoryAlmostFull
         expr: 'strongroom_search_memory_bytes > 0.8 * strongroom_search_memory_limit_bytes'
         for: 5m
@@ -423,14 +263,6 @@ groups:
         annotations:
           summary: 'The search indexes use over 80% of their memory limit'
           description: 'At 90%, writes to indexed keys fail with OOM. Raise search-bytes-max or drop an index. See docs/search.md'
-      - alert: StrongroomSearchIndexingFails
-        expr: 'increase(strongroom_alarms_total{event="search-indexing-failed"}[10m]) > 0'
-        for: 0m
-        labels:
-          severity: warning
-        annotations:
-          summary: 'Documents cannot be read for a search index, so its queries fail with LOADING'
-          description: 'Read the reason in the log, check the disk, and run `strongroom verify`. See docs/search.md'
       - alert: StrongroomSearchDocumentsNotIndexed
         expr: 'delta(strongroom_search_failed_documents[15m]) > 0 and ignoring (state) max_over_time(strongroom_search_indexes{state="building"}[16m]) == 0 and strongroom_uptime_seconds > 1000'
         for: 0m
@@ -455,23 +287,6 @@ groups:
         annotations:
           summary: 'The node reaches no leader, so its clients are not served'
           description: 'Check that most machines run, or most members of an external etcd. `strongroom cluster doctor` shows more. See docs/operations/cluster.md'
-      - alert: StrongroomLeaderUnreachable
-        expr: 'increase(strongroom_alarms_total{event="leader-unreachable"}[1h]) > 0'
-        for: 0m
-        labels:
-          severity: warning
-        annotations:
-          summary: 'The node has handed over leadership because no follower could reach it'
-          description: 'Check its peer port and the firewalls. `strongroom cluster doctor` shows whether it is still unreachable'
-      # A machine from `cluster init` exits instead, which StrongroomNodeDown reports.
-      - alert: StrongroomSuperseded
-        expr: 'strongroom_alarms_total{event="superseded"} > 0 and ignoring(event, state) strongroom_state{state="serving"} == 0'
-        for: 0m
-        labels:
-          severity: critical
-        annotations:
-          summary: 'The group has been recovered elsewhere, so this node has stopped serving'
-          description: 'Send its clients to the recovered group, and keep its data directory. See docs/operations/recovery.md'
       - alert: StrongroomNodeMissing
         expr: 'strongroom_cluster_nodes < 2 or strongroom_cluster_nodes < max_over_time(strongroom_cluster_nodes[1h])'
         for: 5m
@@ -512,14 +327,6 @@ groups:
         annotations:
           summary: 'A node needs the data of another one again and again'
           description: 'It falls behind the log. Check its disk, CPU and network, and run `strongroom cluster doctor`'
-      - alert: StrongroomEtcdRecordRefused
-        expr: 'increase(strongroom_alarms_total{event=~"document-refused|life-refused"}[10m]) > 0'
-        for: 0m
-        labels:
-          severity: warning
-        annotations:
-          summary: 'A node has refused a keyring document or a process in etcd'
-          description: 'Read the reason in the log, and find out who can write to etcd. See docs/threat-model.md'
       - alert: StrongroomEtcdUnreachable
         expr: 'strongroom_cluster_etcd_reachable * ignoring(group_number) group_left(group_number) strongroom_cluster_info == 0'
         for: 1m
@@ -528,22 +335,6 @@ groups:
         annotations:
           summary: 'The etcd of group {{ $labels.group_number }} does not confirm the renewals of the node'
           description: 'etcd has no quorum, is full, or the node cannot reach it. `strongroom cluster doctor` shows which, and what to do'
-      - alert: StrongroomDirectoryUnreachable
-        expr: 'strongroom_cluster_directory_problem{code="DIRECTORY_UNREACHABLE"} > 0'
-        for: 1m
-        labels:
-          severity: warning
-        annotations:
-          summary: 'The node cannot use the directory etcd'
-          description: 'Its group keeps serving, but does not learn of failovers in other groups. Run `strongroom cluster doctor`. See docs/operations/several-etcds.md'
-      - alert: StrongroomDirectoryConflict
-        expr: 'strongroom_cluster_directory_problem{code="DIRECTORY_CONFLICT"} > 0'
-        for: 0m
-        labels:
-          severity: critical
-        annotations:
-          summary: 'The directory shows that the group of this node also exists in another etcd, or shares slots'
-          description: 'Clients may reach either copy. Run `strongroom cluster doctor`, and stop the wrong nodes. See docs/operations/several-etcds.md'
       - alert: StrongroomDirectoryIncomplete
         expr: 'strongroom_cluster_directory_problem{code="DIRECTORY_INCOMPLETE"} > 0'
         for: 2m

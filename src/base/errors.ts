@@ -46,20 +46,48 @@ export const errorTable = {
 
 export type ErrorCode = keyof typeof errorTable;
 
-/** Thrown for all failures that are not bugs. Branch on `code`. */
+/**
+ * What a caller needs to know about an error besides its code, so that it never has to read the
+ * message. The facts also reach a caller on another node.
+ */
+export interface ErrorFacts {
+  /** The node at which the error occurred, if the detail names it. */
+  readonly nodeId?: string;
+  /** Why a connection could not be opened, such as `ECONNREFUSED`. */
+  readonly systemCode?: string;
+  /** The timeline, or the name of the object, that an error about the backup concerns. */
+  readonly timeline?: string;
+  readonly object?: string;
+  /** ADMIN_OUTCOME_UNKNOWN: only the wait has timed out, and the change is still running. */
+  readonly isRunning?: boolean;
+  /** CLUSTER_DOCUMENT_REFUSED: the document's peer key has been replaced. */
+  readonly isOutdated?: boolean;
+  /** KEK_WRONG: a configured KEK wraps other keys, so the keyring file may be corrupted. */
+  readonly suggestsCorruption?: boolean;
+  /** RECOVERY_SALVAGE_FAILED: the member of etcd had not received the log yet. */
+  readonly isLearner?: boolean;
+}
+
+/** Thrown for all failures that are not bugs. Branch on `code`, and if necessary on `facts`. */
 export class StrongroomError extends Error {
   override readonly name = "StrongroomError";
   readonly code: ErrorCode;
   /** The message without the code: the detail that was given, or else the code's meaning. */
   readonly detail: string;
+  readonly facts: ErrorFacts;
   readonly #todo: string | undefined;
 
   /** @param options - Its `todo` replaces the table's advice, within this process. */
-  constructor(code: ErrorCode, detail = "", options?: ErrorOptions & { readonly todo?: string }) {
+  constructor(
+    code: ErrorCode,
+    detail = "",
+    options?: ErrorOptions & { readonly todo?: string; readonly facts?: ErrorFacts },
+  ) {
     const text = detail === "" ? errorTable[code].what : detail;
     super(`[${code}] ${text}`, options);
     this.code = code;
     this.detail = text;
+    this.facts = options?.facts ?? {};
     this.#todo = options?.todo;
   }
 
@@ -101,4 +129,18 @@ export function parseError(text: string): StrongroomError | null {
   const [, code = "", detail] =
     /^(?:ERR |NOMASTERLINK |EXECABORT [^[']*)?\[(\w+)\] (.*)$/s.exec(text) ?? [];
   return isErrorCode(code) ? new StrongroomError(code, detail) : null;
+}
+
+/**
+ * Decodes the text of `message` or `explain`, in which a status carries an error.
+ * @returns the code, what is wrong and the table's advice; null for the same texts as `parseError`.
+ */
+export function parseExplanation(
+  text: string,
+): { readonly code: ErrorCode; readonly what: string; readonly todo: string } | null {
+  const error = parseError(text);
+  if (error === null) return null;
+  const { what, kept, todo } = errorTable[error.code];
+  const [told] = error.detail.split(`; ${kept};`);
+  return { code: error.code, what: told.startsWith(what) ? told : `${what} (${told})`, todo };
 }

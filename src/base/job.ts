@@ -213,6 +213,13 @@ export interface FailingJob {
   readonly problem: string;
 }
 
+/** A failing job, as `health` and the metrics see it. */
+export interface JobFailure extends FailingJob {
+  readonly alarm: AlarmEvent | null;
+  /** True if the job has not succeeded for a minute, so that a failover cannot be the cause. */
+  readonly isStuck: boolean;
+}
+
 export class JobRunner {
   private readonly deps: JobDeps;
   private readonly jobs = new Map<string, Job>();
@@ -251,9 +258,12 @@ export class JobRunner {
     return jobs.flatMap(({ name, problem }) => (problem === "" ? [] : [{ name, problem }]));
   }
 
-  /** The jobs that have not succeeded for a minute, so that a failover cannot be the cause. */
-  get stuck(): FailingJob[] {
-    return this.failing.filter(({ name }) => this.jobs.get(name)?.errorOlderThan(stuckMs));
+  get failures(): JobFailure[] {
+    return this.failing.map(({ name, problem }) => {
+      const job = this.jobs.get(name);
+      const isStuck = job?.errorOlderThan(stuckMs) != null;
+      return { name, problem, alarm: job?.options.alarm ?? null, isStuck };
+    });
   }
 
   /** See `Job.runNow`. Does nothing if there is no such job. */

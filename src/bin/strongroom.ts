@@ -13,7 +13,7 @@ import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { setFlagsFromString } from "node:v8";
 import type { Audit } from "../audit/event.ts";
-import { type AlarmListener, alarmMessages } from "../base/alarm.ts";
+import { type AlarmListener, alarmTable } from "../base/alarm.ts";
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { installCollector } from "../base/garbage.ts";
 import {
@@ -90,9 +90,9 @@ function homeOrNone(): string {
 
 function alarmOf(logger: Logger): AlarmListener {
   return (event, detail, error) => {
-    // These are steps of every join, and of every recovery.
-    const isRoutine = event === "snapshot-received" || event === "log-continued";
-    logger[isRoutine ? "info" : "error"]({ event, detail }, alarmMessages[event]);
+    const { severity, message, remedy } = alarmTable[event];
+    if (severity !== "info") logger.error({ event, detail, remedy }, message);
+    else logger[error === null ? "info" : "warn"]({ event, detail }, message);
     // After a failed write the process must stop, because the state of the disk is unknown.
     const failedWrites = ["LOG_WRITE_FAILED", "STORE_WRITE_FAILED", "STORE_TAIL_CHANGED"] as const;
     if (event === "halted" && isStrongroomError(error, ...failedWrites))

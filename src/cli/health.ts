@@ -2,7 +2,8 @@
  * `health` lists the alarms and risks of the database, like the console's overview page.
  * @module
  */
-import type { Command } from "commander";
+import { type Command, InvalidArgumentError } from "commander";
+import { isAlarmEvent } from "../base/alarm.ts";
 import type { AdminClient } from "../servers/admin/client.ts";
 import { print } from "./admin/print.ts";
 import { addTarget, clientOf, type Options } from "./admin/target.ts";
@@ -24,24 +25,44 @@ function renderScrubs(health: Health): string[] {
   });
 }
 
+function alarmName(text: string): string {
+  if (!isAlarmEvent(text)) throw new InvalidArgumentError("It must be a name from docs/alarms.md.");
+  return text;
+}
+
+/** Ends an alarm in every group that responds. */
+async function acknowledge(context: CliContext, options: Options, event: string): Promise<void> {
+  const { groups } = await (await clientOf(context, options)).getHealth();
+  for (const { group } of groups.filter(({ answers }) => answers)) {
+    const client = await clientOf(context, groups.length === 1 ? options : { ...options, group });
+    await client.acknowledgeAlarm({ event });
+  }
+}
+
 /** @param end - Called with false if an alarm is critical. */
 export function addHealth(program: Command, context: CliContext, end: (well: boolean) => void) {
   addTarget(program.command("health"))
     .summary("list the alarms and risks of the database, with their remedies")
     .description(
       "Checks the service, encryption, access control and backup of the node, or of all groups " +
-        "in its cluster. An unsafe setup is reported as a risk, with its name in brackets; " +
-        "`serve --accept-risk NAME` hides it. Exits with status 3 if an alarm is critical.",
+        "in its cluster. The name of an alarm or a risk is in brackets. A risk is an unsafe " +
+        "setup, which `serve --accept-risk NAME` hides. Exits with status 3 if an alarm is " +
+        "critical.",
     )
+    .option("--acknowledge <alarm>", "end an alarm about lost data, or a recent one", alarmName)
     .addHelpText("after", "\nExample:\n  $ strongroom health --data-dir rooms")
-    .action(async (options: Options) => {
+    .action(async (options: Options & { acknowledge?: string }) => {
+      if (options.acknowledge !== undefined)
+        await acknowledge(context, options, options.acknowledge);
       const health = await (await clientOf(context, options)).getHealth();
-      const lines = health.alarms.map(({ isCritical, what, todo, risk }) => {
-        const name = risk === "" ? "" : ` [${risk}]`;
+      const lines = health.alarms.map(({ isCritical, what, todo, risk, event }) => {
+        const name = risk || event ? ` [${risk || event}]` : "";
         return `${isCritical ? "CRITICAL" : "warning "}  ${what}: ${todo}${name}`;
       });
       if (lines.length === 0) lines.push("no alarm");
       lines.push(...renderScrubs(health));
+      if (health.inactiveEvents.length > 0)
+        lines.push(`recent alarms that need no action: ${health.inactiveEvents.join(", ")}`);
       print(context, options, health, () => [...renderSafety(health.etcds), ...lines]);
       end(!health.alarms.some(({ isCritical }) => isCritical));
     });

@@ -6,7 +6,7 @@
  * @module
  */
 import type { KeyId } from "../base/brand.ts";
-import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import { type ErrorFacts, isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { labels } from "../base/labels.ts";
 import { type Kek, moveToKeystore, unwrapAll, wrappedDeks } from "../control/deks.ts";
 import {
@@ -26,7 +26,6 @@ import type { DocumentPlace } from "../storage/log/cluster-log.ts";
 
 /** A placeholder for the node id, which the format requires. */
 const ofAllNodes = "cluster";
-const wasReplaced = "was replaced by key";
 
 /** The document with this node's id, without epochs. */
 export function withoutEpochs(document: KeyringFileDocument, nodeId: string): KeyringFileDocument {
@@ -114,8 +113,8 @@ export function encodeDocument(
   return Buffer.from(keyringFileText(document, { keyId, hmac: tag.toString("hex") }, place));
 }
 
-function refuse(detail: string): never {
-  throw new StrongroomError("CLUSTER_DOCUMENT_REFUSED", detail);
+function refuse(detail: string, facts: ErrorFacts = {}): never {
+  throw new StrongroomError("CLUSTER_DOCUMENT_REFUSED", detail, { facts });
 }
 
 /**
@@ -197,7 +196,8 @@ export async function acceptDocument(
   if (historiesDiffer(historyId, document.historyId))
     throw new StrongroomError("CLUSTER_OTHER", "it belongs to another copy of the database");
   const keyId = peerKeyIdOf(document);
-  if (keyId < floor) refuse(`its peer key ${keyId} ${wasReplaced} ${floor}`);
+  if (keyId < floor)
+    refuse(`its peer key ${keyId} was replaced by key ${floor}`, { isOutdated: true });
   const keystore = new Keystore(primitives);
   try {
     if (clear !== null) keystore.add(keyId, "index", clear.raw);
@@ -233,5 +233,5 @@ export function isRefusal(error: unknown): error is StrongroomError {
  * True if the document was rejected because of an old peer key, as happens with a restored etcd.
  */
 export function isOutdated(error: unknown): boolean {
-  return isStrongroomError(error, "CLUSTER_DOCUMENT_REFUSED") && error.detail.includes(wasReplaced);
+  return isStrongroomError(error, "CLUSTER_DOCUMENT_REFUSED") && error.facts.isOutdated === true;
 }

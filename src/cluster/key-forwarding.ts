@@ -68,9 +68,7 @@ async function onLeader(present: () => Replica, call: KeyCall, args: unknown[]):
   const done = await peers.atLeader(call, args).catch((error) => {
     // Each node has its own KEK settings, so the operator must learn which node to correct.
     const isOfKek =
-      isStrongroomError(error) &&
-      error.code.startsWith("KEK_") &&
-      !error.detail.startsWith("node ");
+      isStrongroomError(error) && error.code.startsWith("KEK_") && error.facts.nodeId === undefined;
     const leader = peers.leads() ? null : present().cluster?.leader;
     throw isOfKek && leader ? errorAtNode(error, leader.nodeId) : error;
   });

@@ -5,7 +5,7 @@
  * See docs/decisions/0412-unreachable-leader.md.
  * @module
  */
-import { StrongroomError } from "../base/errors.ts";
+import { parseError, StrongroomError } from "../base/errors.ts";
 import type { Clock, Scheduler } from "../base/ports.ts";
 import { exponentialBackoff } from "../base/retry.ts";
 import { RunningTime } from "../base/running-time.ts";
@@ -123,6 +123,6 @@ export class UnreachedLeader {
 /** A node cannot finish joining without a leader, so it counts as soon as it has caught up. */
 function couldLead(status: NodeStatus, indexMin: number): boolean {
   const { state, writesRefused, appliedIndex, cluster } = status;
-  const hasJoined = cluster?.cutOff?.startsWith("[CLUSTER_CUT_OFF]") === true;
+  const hasJoined = parseError(cluster?.cutOff ?? "")?.code === "CLUSTER_CUT_OFF";
   return state === "serving" && !writesRefused && (hasJoined || appliedIndex >= indexMin);
 }

@@ -108,3 +108,15 @@ const ofNone = { keyId: 0, purpose: null } as const;
 function ofKey(change: { keyId: number; purpose: Purpose }): { keyId: number; purpose: Purpose } {
   return { keyId: change.keyId, purpose: change.purpose };
 }
+
+/** True if the detail of any kind of event names the KEK. */
+export function namesKek(detail: string, kekId: string): boolean {
+  return detail.split(/[,;]? /).includes(kekId);
+}
+
+/** The KEKs after and before a rewrap, read from the event's detail. Null unless it has both. */
+export function sidesOfRewrap(detail: string): { now: string[]; before: string[] } | null {
+  const [after = "", before] = detail.slice(rewrapped.length).split(rewrappedFrom);
+  if (!detail.startsWith(rewrapped) || before === undefined) return null;
+  return { now: after.split(", "), before: before.split(", ") };
+}

@@ -176,14 +176,15 @@ export const suggestsCorruption = (error: unknown): error is StrongroomError =>
     "SIDECAR_FOREIGN",
     "KEY_WRAP_DAMAGED",
   ) ||
-  (isStrongroomError(error, "KEK_WRONG") && error.detail.endsWith(rebuildHint));
+  (isStrongroomError(error, "KEK_WRONG") && error.facts.suggestsCorruption === true);
 
 /** A corrupted KEK id looks like a wrong KEK, except that the other keys still name a right one. */
 function withRebuildHint(error: unknown, { keys }: KeyringFileDocument, { keks }: KeySources) {
   const named = [...keys.values()].flatMap(({ wrappedKeys }) => wrappedKeys);
   const fits = named.some(({ kekId }) => keks.some(({ id }) => id === kekId));
   if (!fits || !isStrongroomError(error, "KEK_WRONG")) return error;
-  return new StrongroomError("KEK_WRONG", `${error.detail}; ${rebuildHint}`, { cause: error });
+  const options = { cause: error, facts: { suggestsCorruption: true } };
+  return new StrongroomError("KEK_WRONG", `${error.detail}; ${rebuildHint}`, options);
 }
 
 /**

@@ -373,6 +373,10 @@ export class KnownData {
     return join(this.folder, "scrub.json");
   }
 
+  get alarmsPath(): string {
+    return join(this.folder, "alarms.json");
+  }
+
   private encode(record: KnownRecord): Buffer {
     const value = { version: recordVersion, ...record, directory: this.dataDir };
     return Buffer.from(`${JSON.stringify(value, null, 2)}\n`);

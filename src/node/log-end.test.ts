@@ -45,3 +45,12 @@ test.for([0, 60])("log: a flipped bit in its last batch is reported (%i)", async
     expect(await restart(decayed)).toEqual([":0\r\n", []]);
   }
 });
+
+test("log: a discarded write is still reported after another restart", async () => {
+  const { disk, path, at } = await killed(0);
+  disk.rot(path, at + 60, 2);
+  await restart(disk);
+  const { node } = await openTestNode(disk);
+  expect([...node.metrics().unacknowledgedAlarms.keys()]).toEqual(["log-end-discarded"]);
+  await node.close();
+});

@@ -186,6 +186,9 @@ class Opening {
     activityFile.load({ ...place, path: known.activityPath }, Math.floor(clock.nowMs()));
     this.closers.push(() => scrubFile.close());
     scrubFile.load({ disk, path: known.scrubPath, failed: (why) => alarm("scrub-failed", why) });
+    const { file } = this.system.alarmCounts;
+    this.closers.push(() => file.close());
+    file.load({ disk, path: known.alarmsPath, failed: (why) => alarm("alarms-unrecorded", why) });
   }
 
   async open(given: NodeDeps): Promise<StrongroomNode> {

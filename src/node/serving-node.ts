@@ -6,6 +6,7 @@
 
 import type { AuditKeys } from "../audit/run.ts";
 import type { BackupSource } from "../backup/read/source.ts";
+import type { AlarmEvent } from "../base/alarm.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { type RetryPolicy, retry, stoppable } from "../base/retry.ts";
 import { waitUntil } from "../base/wait-until.ts";
@@ -67,6 +68,11 @@ export interface StrongroomNode {
   ): { readonly source: BackupSource; readonly keks: readonly string[] };
   /** Raises `backup-damaged` for a problem that a verification of the backup has found. */
   reportBackupCorruption(problem: StrongroomError): void;
+  /**
+   * Ends an alarm on this node, unless its cause persists.
+   * @throws STATE_DIR_UNUSABLE.
+   */
+  acknowledgeAlarm(event: AlarmEvent): void;
   /**
    * Reads keys as they were at an earlier time. Only one call can run at a time.
    * @throws PAST_BUSY, BACKUP_NOT_CONFIGURED, and the errors of `readPastKeys`.
@@ -238,6 +244,10 @@ export class ServingNode implements StrongroomNode {
 
   reportBackupCorruption(problem: StrongroomError): void {
     this.node.alarm("backup-damaged", problem, problem.explain());
+  }
+
+  acknowledgeAlarm(event: AlarmEvent): void {
+    this.node.alarmCounts.acknowledge(event);
   }
 
   readonly readPastKeys: StrongroomNode["readPastKeys"] = async (request, options, visit) => {

@@ -87,7 +87,7 @@ export interface NodeDeps {
 export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
   const { scheduler = systemScheduler, audit = noAudit } = deps;
   const clock = new NodeClock(deps.clock ?? systemClock);
-  const alarmCounts = new AlarmCounts(audit, deps.alarm);
+  const alarmCounts = new AlarmCounts(clock, audit, deps.alarm);
   const disk = deps.disk ?? new NodeDisk();
   const observers = new Observers(alarmCounts.alarm);
   const activity = new Activity();

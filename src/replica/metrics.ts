@@ -4,7 +4,8 @@
  * @module
  */
 
-import type { FailingJob } from "../base/job.ts";
+import type { AlarmEvent } from "../base/alarm.ts";
+import type { JobFailure } from "../base/job.ts";
 import type { StoreStats } from "../storage/store/store.ts";
 import type { NodeStatus, SearchMetrics } from "./api/api.ts";
 import type { IndexUsage } from "./api/engine-api.ts";
@@ -30,8 +31,11 @@ export interface NodeMetrics {
   /** Number of records that failed to decrypt, by error code. */
   readonly failures: ReadonlyMap<string, number>;
   /** Number of alarms, by event and by error code. */
-  readonly alarms: ReadonlyMap<string, number>;
+  readonly alarms: ReadonlyMap<AlarmEvent, number>;
   readonly alarmCodes: ReadonlyMap<string, number>;
+  /** See `AlarmCounts.agesMs` and `AlarmFile.unacknowledged`. */
+  readonly alarmAgesMs: ReadonlyMap<AlarmEvent, number>;
+  readonly unacknowledgedAlarms: ReadonlyMap<AlarmEvent, number>;
   /** Time from the append of a batch until its commands were answered, counted per command. */
   readonly writes: Histogram;
   readonly batches: number;
@@ -48,7 +52,7 @@ export interface NodeMetrics {
   readonly evicted: number;
   readonly queues: QueueTotals;
   readonly search: SearchMetrics;
-  readonly stuckJobs: readonly FailingJob[];
+  readonly jobFailures: readonly JobFailure[];
 }
 
 export interface ClusterMetrics {
@@ -127,6 +131,8 @@ export function metricsOf(group: Replica): NodeMetrics {
     failures: figures.failures,
     alarms: node.alarmCounts.events,
     alarmCodes: node.alarmCounts.codes,
+    alarmAgesMs: node.alarmCounts.agesMs,
+    unacknowledgedAlarms: node.alarmCounts.file.unacknowledged,
     writes: proposer.durations,
     batches: proposer.batches,
     // Counting may require disk reads, and most callers do not need the count.
@@ -135,7 +141,7 @@ export function metricsOf(group: Replica): NodeMetrics {
     },
     prepareCounts: () => engine.reads.listings.prepareCounts(),
     disk: space.usage,
-    stuckJobs: group.jobs.stuck,
+    jobFailures: group.jobs.failures,
     cluster: clusterMetrics(group),
     hits: databases.hits,
     misses: databases.misses,

@@ -124,7 +124,7 @@ test("drift: users that differ between groups are reported until they are copied
   expect(await send(groups[1], "AUTH leaver leaked")).toBe("OK");
   expect((await cluster(groups[1], "sync-users --from 0")).status).toBe(0);
   expect(await send(groups[1], "ACL LIST")).toBe(await send(groups[0], "ACL LIST"));
-  expect((await groups[0].run("health")).output).not.toContain("differ");
+  expect((await groups[0].run("health")).output).not.toMatch(/^(warning|CRITICAL).*differ/m);
 });
 
 test("drift: an erasure whose prefix may cut a number short needs a confirmation", async () => {

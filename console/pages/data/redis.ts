@@ -4,6 +4,7 @@
  */
 import * as proto from "../../../src/proto/strongroom/admin/v1/data_pb.ts";
 import { clientOf } from "../../api/client.ts";
+import { problemOf } from "../../api/problem.ts";
 import { type Bytes, escaped, fromArray, toArray } from "./bytes.ts";
 
 export const dataService = clientOf(proto.DataService);
@@ -113,7 +114,7 @@ export class Redis {
         .map(replyOf)
         .map(checked);
     } catch (error) {
-      const isOther = otherwise !== undefined && String(error).includes("[DATA_CHANGED]");
+      const isOther = otherwise !== undefined && problemOf(error).code === "DATA_CHANGED";
       throw isOther ? new Error(otherwise) : error;
     }
   }

@@ -10,6 +10,7 @@ import type { Clock, Scheduler } from "../../base/ports.ts";
 import { exponentialBackoff, type RetryPolicy, retry } from "../../base/retry.ts";
 import type { Kek } from "../../control/deks.ts";
 import type { TimelineName } from "../../formats/backup/names.ts";
+import { objectError } from "../../formats/backup/place.ts";
 import type { Primitives } from "../../platform/crypto/primitives.ts";
 import type { CallOptions, ObjectStore } from "../../platform/objects/objects.ts";
 import { systemClock } from "../../platform/process/clock.ts";
@@ -120,7 +121,7 @@ export async function* pagesBelow(source: BackupSource, prefix: string) {
 /** @throws BACKUP_OBJECT_MISSING, and the errors of `ask`. */
 export async function fetchObject(source: BackupSource, name: string): Promise<Buffer> {
   const object = await ask(source, (objects, options) => objects.get(name, options));
-  if (object === null) throw new StrongroomError("BACKUP_OBJECT_MISSING", name);
+  if (object === null) throw objectError("BACKUP_OBJECT_MISSING", name);
   return object;
 }
 

@@ -4,6 +4,7 @@
  * docs/formats/backup.md for the format.
  * @module
  */
+
 import { detachBuffer, equalBytes } from "../../base/bytes.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import {
@@ -23,7 +24,7 @@ import {
   writerEpochPrefix,
 } from "../../formats/backup/names.ts";
 import { openPart, type Part } from "../../formats/backup/part.ts";
-import { decodeObject } from "../../formats/backup/place.ts";
+import { decodeObject, objectError } from "../../formats/backup/place.ts";
 import {
   openRecord,
   type RecordHeader,
@@ -61,7 +62,7 @@ interface WriterEpochKey {
 }
 
 export const corrupted = (name: string, why: string): StrongroomError =>
-  new StrongroomError("BACKUP_OBJECT_DAMAGED", `${name}: ${why}`);
+  objectError("BACKUP_OBJECT_DAMAGED", name, `${name}: ${why}`);
 
 export class TimelineReader {
   readonly source: BackupSource;
@@ -163,13 +164,14 @@ export class TimelineReader {
     if (failed !== null) return failed;
     const prefix = writerEpochPrefix(this.name, "keys", writerEpoch);
     if (keys.length === 0)
-      return new StrongroomError("BACKUP_OBJECT_MISSING", `${prefix}*, the key of ${name}`);
+      return objectError("BACKUP_OBJECT_MISSING", `${prefix}*`, `${prefix}*, the key of ${name}`);
     // The id comes from the destination, so it is not trusted.
     const wrappedKeys = keys.map(
       (one) => `${one.name} by ${printable(one.object?.wrap.kekId ?? "")}`,
     );
-    return new StrongroomError(
+    return objectError(
       "KEK_WRONG",
+      keys[0].name,
       `the backup key is wrapped by ${wrappedKeys.join(", ")}`,
     );
   }

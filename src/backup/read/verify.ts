@@ -5,6 +5,7 @@
  * every object that no record refers to.
  * @module
  */
+
 import { detachBuffer, equalBytes } from "../../base/bytes.ts";
 import { type ErrorCode, isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Base, Entries } from "../../formats/backup/content.ts";
@@ -16,6 +17,7 @@ import {
   writerEpochPrefix,
 } from "../../formats/backup/names.ts";
 import { type Part, sealedPartBytes } from "../../formats/backup/part.ts";
+import { objectError } from "../../formats/backup/place.ts";
 import { logDigestOf } from "../../formats/codec/log-entry.ts";
 import { type Overview, overviewOf } from "./overview.ts";
 import { inOrder, isCorruption, numbers, orCorruption, pagesBelow, timelinesAt } from "./source.ts";
@@ -78,8 +80,8 @@ class Verification {
    */
   report(error: unknown): void {
     if (!isCorruption(error) && !isStrongroomError(error, "KEK_WRONG")) throw error;
-    const { code, detail } = error;
-    const object = /\d+\/[0-9a-f]{32}\/[\w/*-]+/.exec(detail)?.[0] ?? "";
+    const { code, detail, facts } = error;
+    const { object = "" } = facts;
     if (!this.problems.has(object)) this.problems.set(object, { object, code, detail });
   }
 
@@ -133,9 +135,8 @@ class Verification {
     for (const other of base.others) {
       if (found.includes(timelinePrefix(other))) continue;
       const why = `the backup of group ${other.group}, which belongs to timeline ${name.timeline}`;
-      this.report(
-        new StrongroomError("BACKUP_OBJECT_MISSING", `${timelinePrefix(other)}*, ${why}`),
-      );
+      const objects = `${timelinePrefix(other)}*`;
+      this.report(objectError("BACKUP_OBJECT_MISSING", objects, `${objects}, ${why}`));
     }
   }
 
@@ -169,7 +170,7 @@ class Verification {
         const names = (await this.reader.keysOf(writerEpoch)).map((key) => key.name).join(", ");
         const prefix = writerEpochPrefix(name, "keys", writerEpoch);
         const detail = `${prefix}*: no key wrapped by ${id} among ${names}`;
-        this.report(new StrongroomError("BACKUP_OBJECT_MISSING", detail));
+        this.report(objectError("BACKUP_OBJECT_MISSING", `${prefix}*`, detail));
       }
   }
 
@@ -195,7 +196,7 @@ class Verification {
       this.parts.add(name);
       this.bytes += part.bytes;
       const size = this.sizes.get(name);
-      if (size === undefined) this.report(new StrongroomError("BACKUP_OBJECT_MISSING", name));
+      if (size === undefined) this.report(objectError("BACKUP_OBJECT_MISSING", name));
       else if (size !== sealedPartBytes(part.bytes))
         this.report(corrupted(name, `it has ${size} bytes, not ${sealedPartBytes(part.bytes)}`));
       else fresh.push(part);

@@ -41,7 +41,9 @@ async function compare(replica: BackupReplica, reader: Reader, name: TimelineNam
   const detail =
     `timeline ${name.timeline} ends with entry ${lastIndex} at ${new Date(timeMs).toISOString()}` +
     `, and node ${replica.node.identity.id} has ${describePosition(replica.position)}`;
-  throw new StrongroomError("RECOVERY_BACKUP_AHEAD", detail);
+  throw new StrongroomError("RECOVERY_BACKUP_AHEAD", detail, {
+    facts: { timeline: name.timeline },
+  });
 }
 
 /** @param own - The last timeline that was written from this node's data. */

@@ -9,6 +9,7 @@ import { equalBytes } from "../../base/bytes.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Random } from "../../base/ports.ts";
 import type { Kek } from "../../control/deks.ts";
+import { namesKek } from "../../control/events.ts";
 import type { ControlState } from "../../control/state.ts";
 import { backupKeyBinding, encodeKeyObject, type KeyObject } from "../../formats/backup/key.ts";
 import { objectIdBytes, objectName, type TimelineName } from "../../formats/backup/names.ts";
@@ -46,7 +47,7 @@ export function wasRemoved({ keys, history }: ControlState, kekId: string): bool
     [...keys.values()].some(({ wrappedKeys }) => wrappedKeys.some((wrap) => wrap.kekId === kekId))
   )
     return false;
-  return [...history.events.values()].some(({ detail }) => detail.split(/[,;]? /).includes(kekId));
+  return [...history.events.values()].some(({ detail }) => namesKek(detail, kekId));
 }
 
 /** Creates a key object, and checks that it can be unwrapped. @throws KEK_*, KEY_WRAP_DAMAGED. */

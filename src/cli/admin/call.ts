@@ -8,7 +8,6 @@
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { type RetryPolicy, retry } from "../../base/retry.ts";
 import { keepAliveTime } from "../../platform/process/scheduler.ts";
-import { stillRunning } from "../../servers/admin/mutations.ts";
 import type { CliContext } from "../context.ts";
 import { renderDuration } from "./progress.ts";
 import type { Options } from "./target.ts";
@@ -60,7 +59,7 @@ export async function change<T>(
 
 const isRunning = (error: Error): boolean =>
   isStrongroomError(error, "KEY_OPERATION_TIMEOUT") ||
-  (isStrongroomError(error, "ADMIN_OUTCOME_UNKNOWN") && error.detail.endsWith(stillRunning));
+  (isStrongroomError(error, "ADMIN_OUTCOME_UNKNOWN") && error.facts.isRunning === true);
 
 /** Like `change`, for work that grows with the data. Waits while the node says that it runs. */
 export function longChange<T>(
@@ -73,7 +72,7 @@ export function longChange<T>(
       backoff: 1,
       retryIf: isRunning,
       onRetry: (_error, { elapsedMs }) =>
-        context.err(`request ${requestId} ${stillRunning} after ${renderDuration(elapsedMs)}`),
+        context.err(`request ${requestId} is still running after ${renderDuration(elapsedMs)}`),
     };
     let isRepeated = false;
     return retry(keepAliveTime, policy, async () => {

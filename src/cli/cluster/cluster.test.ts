@@ -4,6 +4,7 @@ import type { ClusterMember } from "../../servers/admin/client.ts";
 import { etcdProblems } from "../../servers/admin/doctor/etcds.ts";
 import { nodeProblems } from "../../servers/admin/doctor/findings.ts";
 import { problemsOf } from "../../servers/admin/doctor/members.ts";
+import { lineOf } from "../../servers/admin/doctor/problem.ts";
 import { renderMembers } from "./status.ts";
 
 function member(nodeId: string, changes: Partial<ClusterMember> = {}): ClusterMember {
@@ -147,6 +148,6 @@ test.each([
   const endpoints = [endpoint("x"), endpoint("y")];
   const roles = { clusterId: "1", groups: [0], isDirectory: true };
   const etcd = { copies: 2, endpoints, members: ["x", "y"], alarms: [], ...roles, ...changes };
-  const found = etcdProblems(etcd, [etcd]);
+  const found = etcdProblems(etcd, [etcd]).map(lineOf);
   expect(found).toEqual(expected.map((text) => expect.stringMatching(text)));
 });

@@ -17,10 +17,10 @@ import {
   distinctEtcds,
   etcdProblems,
   hasQuorum,
-  repeatsOutage,
 } from "../../servers/admin/doctor/etcds.ts";
 import { comparisonProblems, nodeProblems } from "../../servers/admin/doctor/findings.ts";
 import { groupsOf, problemsOf } from "../../servers/admin/doctor/members.ts";
+import { lineOf } from "../../servers/admin/doctor/problem.ts";
 import { Progress } from "../admin/progress.ts";
 import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
@@ -121,10 +121,10 @@ export async function diagnose(context: CliContext, options: Options): Promise<D
     parts.push(part);
   }
   const etcds = distinctEtcds([...new Set([own, ...parts].flatMap((part) => part.etcds))]);
-  const ofDirectories = directoryProblems(parts.flatMap(({ nodes }) => nodes));
+  const nodes = parts.flatMap((part) => part.nodes);
   problems.unshift(
-    ...etcds.flatMap((etcd) => etcdProblems(etcd, etcds)),
-    ...ofDirectories.filter((text) => !repeatsOutage(text, etcds)),
+    ...etcds.flatMap((etcd) => etcdProblems(etcd, etcds)).map(lineOf),
+    ...directoryProblems(nodes, etcds),
   );
   return { problems, etcds, comparisons: parts.flatMap((part) => part.comparisons) };
 }

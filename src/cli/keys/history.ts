@@ -2,7 +2,9 @@
  * `keys history` lists all key events with their time and the node that proposed them.
  * @module
  */
+
 import type { Command } from "commander";
+import { sidesOfRewrap } from "../../control/events.ts";
 import { addGroupTarget, inGroups } from "../admin/groups.ts";
 import { print, renderTime } from "../admin/print.ts";
 import { clientOf, type Options } from "../admin/target.ts";
@@ -11,12 +13,11 @@ import { renderTable } from "../table.ts";
 
 /** Shows which KEKs were added and removed, if the event lists the KEKs before and after. */
 function rewrapText(detail: string): string {
-  const [, after, before] = /^wrapped by (.*); before by (.*)$/.exec(detail) ?? [];
-  if (after === undefined || before === undefined) return detail;
-  const now = after.split(", ");
-  const then = before.split(", ");
-  const came = now.filter((id) => !then.includes(id)).map((id) => `added ${id}`);
-  const went = then.filter((id) => !now.includes(id)).map((id) => `removed ${id}`);
+  const sides = sidesOfRewrap(detail);
+  if (sides === null) return detail;
+  const { now, before } = sides;
+  const came = now.filter((id) => !before.includes(id)).map((id) => `added ${id}`);
+  const went = before.filter((id) => !now.includes(id)).map((id) => `removed ${id}`);
   const changes = [...came, ...went].join(", ");
   return changes === "" ? `wrapped again by ${now.at(-1)}` : changes;
 }

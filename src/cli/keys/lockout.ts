@@ -15,6 +15,7 @@
 import { type Command, Option } from "commander";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { isMachineToken } from "../../cluster/machines/token.ts";
+import { namesKek } from "../../control/events.ts";
 import type { KeyInfo } from "../../replica/api/key-api.ts";
 import type { AdminClient, ClusterMember } from "../../servers/admin/client.ts";
 import { retryOutages } from "../admin/outage.ts";
@@ -117,7 +118,7 @@ export class Lockout {
         refuse(`${kekId} is configured on node ${keyring.nodeId}`);
       for (const id of keyring.keys.flatMap(({ kekIds }) => kekIds)) left.add(id);
       const { events } = await client.getKeyHistory();
-      wasUsed ||= events.some(({ detail }) => detail.split(/[,;]? /).includes(kekId));
+      wasUsed ||= events.some(({ detail }) => namesKek(detail, kekId));
     }
     const members = await this.members(this.groups);
     for (const { nodeId, alive, state } of members)

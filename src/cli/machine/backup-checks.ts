@@ -163,5 +163,6 @@ export async function requireCurrentData(host: Host, parts: BackupCheckParts): P
   const detail =
     `timeline ${newest.header.timeline} ends with entry ${lastIndex} at ` +
     `${new Date(timeMs).toISOString()}, and this machine's node has entry ${data.appliedIndex}`;
-  throw new StrongroomError("RECOVERY_BACKUP_AHEAD", detail);
+  const facts = { timeline: newest.header.timeline };
+  throw new StrongroomError("RECOVERY_BACKUP_AHEAD", detail, { facts });
 }

@@ -1,6 +1,7 @@
 // Goal: the commands in a machine's errors can be run as they are, and contain no password.
 import { expect, test } from "vitest";
 import { type ErrorCode, StrongroomError } from "../../base/errors.ts";
+import { decodeError, encodeError } from "../../servers/peers/errors.ts";
 import { recoverCommand, withCommands } from "./hints.ts";
 import type { Host } from "./host.ts";
 
@@ -60,4 +61,10 @@ test("hints: a newer backup can be restored or discarded", () => {
     "cluster init --announce c --peer-port 1 --data-dir rooms",
     "cluster recover --lost a:1,b:1 --yes --ignore-backup --data-dir rooms",
   ]);
+});
+
+test("hints: the restore names the timeline that another node has found", () => {
+  const found = new StrongroomError("RECOVERY_BACKUP_AHEAD", "", { facts: { timeline: "ab12" } });
+  const error = withCommands(machine({ options: {} }), decodeError(encodeError(found)));
+  expect((error as StrongroomError).explain()).toContain("--timeline ab12");
 });

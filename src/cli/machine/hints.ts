@@ -3,7 +3,12 @@
  * was started with.
  * @module
  */
-import { type ErrorCode, isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import {
+  type ErrorCode,
+  type ErrorFacts,
+  isStrongroomError,
+  StrongroomError,
+} from "../../base/errors.ts";
 import { commandLine } from "../command-line.ts";
 import { givenFlags } from "../flags.ts";
 import type { Host } from "./host.ts";
@@ -34,11 +39,10 @@ const discardEntries = (machine: Machine): string =>
   "to continue with the node's data, and discard the rest, run " +
   recoverCommand(machine, "--from", machine.file.nodes[machine.file.address] ?? "NODE");
 
-/** @param detail - Begins with the timeline, of which a restored database has several. */
-function restoreOrDiscard(machine: Machine, detail: string): string {
+/** The command names the timeline, because a restored database has several. */
+function restoreOrDiscard(machine: Machine, { timeline }: ErrorFacts): string {
   const dataDir = machine.own.settings["data-dir"];
   const words = ["backup", "restore", "--data-dir", dataDir];
-  const timeline = /\btimeline ([0-9a-f]{32})\b/.exec(detail)?.[1];
   if (timeline !== undefined) words.push("--timeline", timeline);
   const restore = commandLine(machine.request, words);
   return (
@@ -48,7 +52,7 @@ function restoreOrDiscard(machine: Machine, detail: string): string {
   );
 }
 
-const advice: Partial<Record<ErrorCode, (machine: Machine, detail: string) => string>> = {
+const advice: Partial<Record<ErrorCode, (machine: Machine, facts: ErrorFacts) => string>> = {
   CONFIRMATION_MISSING: (machine) => `if that is acceptable, run ${recoverCommand(machine)}`,
   DATA_DIR_EMPTIED: (machine) =>
     "mount the missing volume; if it is lost, get a token with `strongroom cluster token` on " +
@@ -78,6 +82,6 @@ const advice: Partial<Record<ErrorCode, (machine: Machine, detail: string) => st
 /** Replaces the general advice of an error with the commands for this machine. */
 export function withCommands(machine: Machine, error: unknown): unknown {
   if (!isStrongroomError(error)) return error;
-  const todo = advice[error.code]?.(machine, error.detail);
+  const todo = advice[error.code]?.(machine, error.facts);
   return todo ? new StrongroomError(error.code, error.detail, { cause: error, todo }) : error;
 }

@@ -51,8 +51,10 @@ async function enroll(host: Host, peers: Peers, token: MachineToken): Promise<En
       if (peerAddress !== host.own.address) return await retry(keepAliveTime, whileBusy, ask);
     } catch (error) {
       if (!isStrongroomError(error)) throw error;
-      const detail = error.detail.replace(/ERR_SSL_.*|EPROTO/, "it rejects the token's key");
-      failures.push(detail.startsWith(peerAddress) ? detail : `${peerAddress}: ${error.message}`);
+      const { systemCode } = error.facts;
+      const isOfTls = systemCode === "EPROTO" || systemCode?.startsWith("ERR_SSL_") === true;
+      const why = isOfTls ? "it rejects the token's key" : (systemCode ?? error.message);
+      failures.push(`${peerAddress}: ${why}`);
     }
   throw new StrongroomError("JOIN_NO_CONTACT", failures.join("; "));
 }

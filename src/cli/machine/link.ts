@@ -4,7 +4,12 @@
  * @module
  */
 import type { EventEmitter } from "node:events";
-import { type ErrorCode, isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import {
+  type ErrorCode,
+  type ErrorFacts,
+  isStrongroomError,
+  StrongroomError,
+} from "../../base/errors.ts";
 import type { MemberFile, NewAuthority } from "../../replica/api/machine-api.ts";
 import type { MachineRequest, MachineSettings } from "./request.ts";
 
@@ -25,6 +30,7 @@ export interface NodeOrders
 interface SentError {
   readonly code: ErrorCode;
   readonly detail: string;
+  readonly facts?: ErrorFacts;
 }
 
 export interface SupervisorCalls {

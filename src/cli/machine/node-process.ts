@@ -54,7 +54,8 @@ export class NodeProcess {
     const failures: StrongroomError[] = [];
     const link: Link<NodeCalls> = new Link(child, {
       ...this.calls(() => ({ child, link })),
-      failed: ({ code, detail }) => void failures.push(new StrongroomError(code, detail)),
+      failed: ({ code, detail, facts = {} }) =>
+        void failures.push(new StrongroomError(code, detail, { facts })),
     });
     this.status = await ended;
     this.running = null;

@@ -20,7 +20,6 @@ import { askPort, probePort } from "../../platform/net/port-probe.ts";
 import type { MemberFile } from "../../replica/api/machine-api.ts";
 import { confirmed } from "../admin/call.ts";
 import { type BackupCheckParts, requireCurrentData, requireSilentBackup } from "./backup-checks.ts";
-import { panics } from "./etcd-process.ts";
 import type { Host } from "./host.ts";
 import { inspectData, keksOfData, newAuthority } from "./init.ts";
 import { unknownMachine } from "./join-checks.ts";
@@ -106,7 +105,7 @@ async function salvage(host: Host, program: string): Promise<boolean> {
     await recoverLog(host, program, false);
     return true;
   } catch (error) {
-    if (!isStrongroomError(error) || !error.detail.startsWith(panics.learner)) throw error;
+    if (!isStrongroomError(error) || error.facts.isLearner !== true) throw error;
     host.say("this machine's etcd member had not received the log, so only its node has data");
     return false;
   }

@@ -204,7 +204,9 @@ export class MachineRun {
     const { status, panic, wasStopped } = await this.etcd(etcdArguments(host, flags));
     if (this.processes.stopping || wasStopped) return;
     if (this.salvages && status !== null && !panic.startsWith(panics.transient))
-      throw new StrongroomError("RECOVERY_SALVAGE_FAILED", panic || `exit status ${status}`);
+      throw new StrongroomError("RECOVERY_SALVAGE_FAILED", panic || `exit status ${status}`, {
+        facts: { isLearner: panic.startsWith(panics.learner) },
+      });
     if (panic.startsWith(panics.outdated)) host.update({ state: "outdated" });
     if (status !== null && (await member.isRemoved())) host.update({ state: "removed" });
     const refusal = retirementOf(host);

@@ -62,8 +62,8 @@ export class Supervised {
 
   /** Runs the node, and tells the supervisor which error has stopped it. */
   async run(serve: () => Promise<number>): Promise<number> {
-    const report = ({ code, detail }: StrongroomError) =>
-      this.link.call("failed", { code, detail });
+    const report = ({ code, detail, facts }: StrongroomError) =>
+      this.link.call("failed", { code, detail, facts });
     this.orders = await this.link.call("orders", null);
     this.use(this.file ?? this.orders.file);
     try {

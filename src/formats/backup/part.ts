@@ -9,9 +9,9 @@
  * docs/formats/backup.md.
  * @module
  */
+
 import { assert } from "../../base/assert.ts";
 import { putSafe64 } from "../../base/bytes.ts";
-import { StrongroomError } from "../../base/errors.ts";
 import { BatchSealer } from "../../crypto/batch-sealer.ts";
 import {
   derivedNonceBytes,
@@ -20,6 +20,7 @@ import {
   tagBytes,
 } from "../../platform/crypto/primitives.ts";
 import type { ObjectId } from "./names.ts";
+import { objectError } from "./place.ts";
 
 export const partBytesMax = 8 << 20;
 export const chunkBytesMax = 256 << 10;
@@ -91,7 +92,7 @@ export function openPart(
   object: Buffer,
   name: string,
 ): Buffer {
-  const corrupted = () => new StrongroomError("BACKUP_OBJECT_DAMAGED", name);
+  const corrupted = () => objectError("BACKUP_OBJECT_DAMAGED", name);
   if (object.length !== sealedPartBytes(bytes) || !head.equals(object.subarray(0, head.length)))
     throw corrupted();
   const aead = primitives.aead(key, head);

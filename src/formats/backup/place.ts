@@ -35,12 +35,21 @@ export function readPlace(reader: ByteReader, magic: Magic): TimelinePlace {
   return { database, group, timeline: reader.bytes(timelineBytes).toString("hex") };
 }
 
+/** An error about one object. @param object - Its name, or a prefix that ends with `*`. */
+export function objectError(
+  code: "BACKUP_OBJECT_DAMAGED" | "BACKUP_OBJECT_MISSING" | "KEK_WRONG",
+  object: string,
+  detail = object,
+): StrongroomError {
+  return new StrongroomError(code, detail, { facts: { object } });
+}
+
 /** Runs a decoder. @throws BACKUP_OBJECT_DAMAGED with the object's name, for each FORMAT_*. */
 export function decodeObject<T>(name: string, decode: () => T): T {
   try {
     return decode();
   } catch (error) {
     if (!isStrongroomError(error) || !error.code.startsWith("FORMAT_")) throw error;
-    throw new StrongroomError("BACKUP_OBJECT_DAMAGED", `${name}: ${error.detail}`);
+    throw objectError("BACKUP_OBJECT_DAMAGED", name, `${name}: ${error.detail}`);
   }
 }

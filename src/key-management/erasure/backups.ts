@@ -4,7 +4,7 @@
  * wait until all older data has left the destination, including data in other timelines.
  * @module
  */
-import { StrongroomError } from "../../base/errors.ts";
+import { parseError, StrongroomError } from "../../base/errors.ts";
 import type { GroupBackup } from "../../replica/api/backup-api.ts";
 import type {
   CycleRow,
@@ -58,7 +58,8 @@ export function requireUploads(replica: ErasureReplica): void {
 export function uploadProblem({ backup }: ErasureReplica): string | null {
   const problem = backup?.status().problem ?? "";
   // Denied deletions do not affect the uploads. They only delay the certificate.
-  return problem === "" || problem.includes("[DESTINATION_DELETE_DENIED]") ? null : problem;
+  const isDenied = parseError(problem)?.code === "DESTINATION_DELETE_DENIED";
+  return problem === "" || isDenied ? null : problem;
 }
 
 /**

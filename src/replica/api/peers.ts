@@ -94,7 +94,8 @@ function notServed(name: string): NotStarted {
 /** Returns the same error with the node's id in its detail. */
 export function errorAtNode(error: unknown, nodeId: string): unknown {
   if (!isStrongroomError(error)) return error;
-  return new StrongroomError(error.code, `node ${nodeId}: ${error.detail}`, { cause: error });
+  const options = { cause: error, facts: { ...error.facts, nodeId } };
+  return new StrongroomError(error.code, `node ${nodeId}: ${error.detail}`, options);
 }
 
 function failAtNode(error: unknown, member: Member | null): never {

@@ -263,6 +263,7 @@ test("admin: the read token permits only read-only methods", async () => {
     "enableLogEnvelope",
     "registerWriter",
     "checkpoint",
+    "acknowledgeAlarm",
   ] as const;
   for (const name of changes) expect(await codeOf(reader[name]()), name).toBe("ADMIN_READ_ONLY");
   for (const call of [

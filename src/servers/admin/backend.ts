@@ -25,6 +25,7 @@ export interface AdminBackend {
   verify(bytesPerSecond: number): AsyncIterable<VerifyProgress>;
   openBackup: StrongroomNode["openBackup"];
   reportBackupCorruption: StrongroomNode["reportBackupCorruption"];
+  acknowledgeAlarm: StrongroomNode["acknowledgeAlarm"];
   readPastKeys: StrongroomNode["readPastKeys"];
   /** The values from which metrics are computed. */
   metrics(): NodeMetrics;

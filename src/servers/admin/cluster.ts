@@ -30,7 +30,8 @@ import type { Member } from "../../storage/log/cluster-log.ts";
 import type { AdminBackend } from "./backend.ts";
 import type { EtcdReport } from "./client.ts";
 import { toMessage } from "./convert.ts";
-import { kekWarnings } from "./health.ts";
+import { lineOf } from "./doctor/problem.ts";
+import { kekProblems } from "./health.ts";
 import { joinToken } from "./join-token.ts";
 
 type MemberInit = MessageInitShape<typeof ClusterMemberSchema>;
@@ -221,7 +222,7 @@ export async function examineGroup(backend: AdminBackend): Promise<ExamineGroupR
     const late = ["its KEK check did not finish in time; see `strongroom keys status`"];
     return {
       ...node,
-      kekProblems: keyring === null ? late : kekWarnings(keyring),
+      kekProblems: keyring === null ? late : kekProblems(keyring).map(lineOf),
       directoryEndpoints: directory?.endpoints ?? [],
       directoryId: directory?.id ?? "",
       directoryProblem: directory?.problem ?? "",

@@ -44,7 +44,8 @@ export function wireError(error: unknown, requestId = ""): ConnectError {
   const { what, kept, todo } = errorTable[code];
   const word = words[code] ?? (retryable ? Code.Unavailable : Code.FailedPrecondition);
   const detail = coded.detail === what ? "" : coded.detail;
-  const value = { code, detail, what, kept, todo, retryable, requestId };
+  const { isRunning = false } = coded.facts;
+  const value = { code, detail, what, kept, todo, retryable, requestId, isRunning };
   return new ConnectError(coded.explain(), word, undefined, [{ desc: RefusalSchema, value }]);
 }
 
@@ -61,7 +62,10 @@ export function errorFromWire(thrown: unknown): StrongroomError {
   const error = ConnectError.from(thrown);
   const [refusal] = error.findDetails(RefusalSchema);
   if (refusal !== undefined && isErrorCode(refusal.code))
-    return new StrongroomError(refusal.code, refusal.detail, { cause: error });
+    return new StrongroomError(refusal.code, refusal.detail, {
+      cause: error,
+      facts: refusal.isRunning ? { isRunning: true } : {},
+    });
   if (refusal !== undefined)
     return new StrongroomError("ADMIN_INTERNAL", `${refusal.code}: ${refusal.what}`);
   if (error.code === Code.Unauthenticated) return new StrongroomError("ADMIN_UNAUTHENTICATED");

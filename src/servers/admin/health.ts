@@ -8,6 +8,7 @@ import { parseError } from "../../base/errors.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
 import type { KeyOperations, KeyringInfo } from "../../replica/api/key-api.ts";
 import { shortageCodes } from "../../replica/prepare/shared-space.ts";
+import { lineOf, type Problem } from "./doctor/problem.ts";
 import type { Page, Pages } from "./pages.ts";
 
 interface HealthSource {
@@ -65,31 +66,46 @@ function leadership(status: NodeStatus, listens: boolean): Page {
 }
 
 /**
- * Warnings about KEKs that are failing or do not wrap all keys. While the node is running, it has
+ * Finds KEKs that are failing or do not wrap all keys. While the node is running, it has
  * the keys in memory and the data can still be saved, but after a restart it cannot.
  */
-export function kekWarnings({ keks, keys }: KeyringInfo): string[] {
-  const lines = keks
+export function kekProblems({ keks, keys }: KeyringInfo): Problem[] {
+  const found = keks
     .filter(({ healthy }) => !healthy)
-    .map(({ id, reason }) => `KEK ${id} fails: ${reason}`);
+    .map(({ id, provider, reason }): Problem => {
+      // A KEK that cannot even be opened has no id of its own.
+      const event = id === `${provider}:` ? "kek-broken" : "kek-unhealthy";
+      return { event, what: `KEK ${id} fails`, error: reason };
+    });
   const sealing = keys.filter(({ kekIds }) => kekIds.length > 0);
   const wrapping = new Set(sealing.flatMap(({ kekIds }) => kekIds));
   for (const id of wrapping)
     if (!keks.some((kek) => kek.id === id))
-      lines.push(`KEK ${id} wraps keys but is not configured: key rotations fail without it`);
+      found.push({
+        event: "kek-not-configured",
+        what: `KEK ${id} wraps keys but is not configured`,
+        todo: "key rotations fail without it",
+      });
   const working = keks.filter(({ healthy }) => healthy);
   for (const { id } of working) {
     const closed = sealing.filter(({ kekIds }) => !kekIds.includes(id)).map((key) => key.id);
     if (closed.length > 0)
-      lines.push(`KEK ${id} does not wrap key ${closed.join(", ")}: run keys rewrap --add ${id}`);
+      found.push({
+        event: "kek-wraps-missing",
+        what: `KEK ${id} does not wrap key ${closed.join(", ")}`,
+        todo: `run keys rewrap --add ${id}`,
+      });
   }
   const opensAll = working.some(({ id }) => sealing.every(({ kekIds }) => kekIds.includes(id)));
   if (sealing.length > 0 && !opensAll)
-    lines.push(
-      "no KEK can open all data after a restart: do not stop the node; run keys rewrap --add " +
-        "with a new KEK, as in docs/operations/recovery.md",
-    );
-  return lines;
+    found.push({
+      isCritical: true,
+      what: "no KEK can open all data after a restart",
+      todo:
+        "do not stop the node; run keys rewrap --add with a new KEK, as in " +
+        "docs/operations/recovery.md",
+    });
+  return found;
 }
 
 /** Problems that need attention but do not stop the node from serving. */
@@ -97,7 +113,7 @@ function warnings({ keys }: HealthSource): string[] {
   const keyring = keys.keyring();
   const { bootstrapped } = keyring;
   const { encryption, sidecarUsable } = keys.capability();
-  const lines = kekWarnings(keyring);
+  const lines = kekProblems(keyring).map(lineOf);
   if (encryption === "off" && !bootstrapped) lines.push("encryption is off");
   if (!sidecarUsable) lines.push("the keyring file is not up to date");
   return lines;

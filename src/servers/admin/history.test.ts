@@ -21,12 +21,10 @@ test("history: a sample describes only the time since the last one", () => {
   expect(idle).toMatchObject({ writes: 0, hits: 0, writeSlowMs: undefined });
 });
 
-test("history: it has one hour, stays in order, and forgets events after ten minutes", () => {
+test("history: it has one hour, and stays in order", () => {
   const history = new History();
-  const alarms = new Map([["flush-failed", 1]]);
-  for (let ms = 0; ms < 4_000_000; ms += 2000) history.add(ms + 1, at(ms, { alarms }), null);
+  for (let ms = 0; ms < 4_000_000; ms += 2000) history.add(ms + 1, at(ms), null);
   expect(history.samples).toHaveLength(1800);
-  expect([history.eventsAt(599_000), history.eventsAt(600_000)]).toEqual([["flush-failed"], []]);
   history.add(3_000_000, at(4_000_000), null);
   expect(history.samples.slice(-2).map(({ timeMs }) => timeMs)).toEqual([2_998_001, 3_000_000]);
 });

@@ -12,7 +12,6 @@ export const sampleEveryMs = 2000;
 /** An older sample of another node no longer describes the same moment. */
 export const sampleAgeMsMax = 2 * sampleEveryMs;
 const samplesMax = 1800;
-const eventMsMax = 600_000;
 
 /** The quantile of the counted durations in ms, or undefined if there are none. */
 function quantileMs(counts: Float64Array, share: number): number | undefined {
@@ -36,7 +35,6 @@ function countersOf(node: NodeMetrics, commands: CommandMetrics | null) {
     misses: node.misses,
     writeCounts: node.writes.counts.slice(),
     readCounts: (commands?.reads ?? new Histogram()).counts.slice(),
-    events: new Map(node.alarms),
   };
 }
 
@@ -74,24 +72,15 @@ export class History {
   /** Oldest first. */
   readonly samples: Sample[] = [];
   #last: ReturnType<typeof countersOf> | null = null;
-  /** For each alarm event, the node's uptime when it was last seen. */
-  readonly #events = new Map<string, number>();
 
   after(ms: number): Sample[] {
     return this.samples.filter(({ timeMs }) => timeMs > ms);
-  }
-
-  /** The events of the last ten minutes. */
-  eventsAt(uptimeMs: number): string[] {
-    return [...this.#events].flatMap(([name, ms]) => (uptimeMs - ms < eventMsMax ? [name] : []));
   }
 
   add(timeMs: number, node: NodeMetrics, commands: CommandMetrics | null): void {
     const last = this.#last;
     const now = countersOf(node, commands);
     this.#last = now;
-    for (const [name, count] of now.events)
-      if (count > (last?.events.get(name) ?? 0)) this.#events.set(name, now.atMs);
     if (last === null || now.atMs <= last.atMs) return;
     if (now.resets > last.resets) {
       this.samples.length = 0;

@@ -15,9 +15,6 @@ import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 const idBytes = 16;
 const idPattern = /^[0-9a-f]{32}$/;
 
-/** Ends the detail of ADMIN_OUTCOME_UNKNOWN if only the wait of the client has timed out. */
-export const stillRunning = "is still running";
-
 export interface MutationLimits {
   /** Maximum time that a client waits. */
   readonly waitMsMax: number;
@@ -104,7 +101,8 @@ export class Mutations {
 
   #wait<T>(id: string, outcome: Promise<T>): Promise<T> {
     return withTimeout(keepAliveScheduler, this.#limits.waitMsMax, outcome, () => {
-      throw new StrongroomError("ADMIN_OUTCOME_UNKNOWN", `request ${id} ${stillRunning}`);
+      const options = { facts: { isRunning: true } };
+      throw new StrongroomError("ADMIN_OUTCOME_UNKNOWN", `request ${id} is still running`, options);
     });
   }
 }

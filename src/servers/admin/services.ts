@@ -39,6 +39,7 @@ export const methodRights: ReadonlyMap<DescMethod, Right> = new Map([
     verifyBackup: "admin",
     failover: "admin",
     checkpoint: "admin",
+    acknowledgeAlarm: "admin",
     measureSlots: "admin",
     moveSlots: "admin",
     // The user's rules determine access to each queue.

@@ -110,7 +110,7 @@ test("statistics: every counter exists from the start", async () => {
         name,
       ).toBe(true);
   for (const known of [
-    'strongroom_alarms_total{event="rotation-failed"} 0',
+    'strongroom_alarms_total{event="rotation-failed",severity="warning"} 0',
     'strongroom_alarm_codes_total{code="NODE_CLOCK_AHEAD"} 0',
     'strongroom_encryption_failures_total{code="STORE_RECORD_DAMAGED"} 0',
     'strongroom_commands_failed_total{command="set"} 0',

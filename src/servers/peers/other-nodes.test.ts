@@ -91,7 +91,8 @@ test("other nodes: a change does not fail because of a node that restarts", asyn
   expect(await ask(admin, "ping", 100)).toBe("+OK\r\n+PONG\r\n");
   members[1] = { ...members[1], alive: true, index: undefined };
   expect(await ask(admin, "config set timeout 9", 2100)).toMatch(/^-ERR node b/);
-  pair.beforeCall = () => Promise.reject(new StrongroomError("PEER_UNREACHABLE", "ECONNREFUSED"));
+  const facts = { systemCode: "ECONNREFUSED" };
+  pair.beforeCall = () => Promise.reject(new StrongroomError("PEER_UNREACHABLE", "", { facts }));
   expect(await ask(admin, "config set timeout 9")).toBe("+OK\r\n");
 });
 

@@ -72,18 +72,24 @@ export class OtherNodeCalls implements OtherNodes {
     nodeIds?: readonly string[],
   ): Promise<Answers<Result>> {
     const members = this.members.filter(({ nodeId }) => nodeIds?.includes(nodeId) ?? true);
+    const closedPorts = new Set<string>();
     const answers = await collect(members, (member) =>
-      this.peers.atNode(member, call, request, { timeoutMs: changeMsMax }),
+      this.peers.atNode(member, call, request, { timeoutMs: changeMsMax }).catch((error) => {
+        if (isStrongroomError(error) && error.facts.systemCode === "ECONNREFUSED")
+          closedPorts.add(member.nodeId);
+        throw error;
+      }),
     );
-    const open = () => [...answers.failures].filter((failure) => this.mayServe(...failure));
+    const open = () =>
+      [...answers.failures].filter(([id]) => this.mayServe(id, closedPorts.has(id)));
     await waitUntil(keepAliveTime, leaveWait, () => open().length === 0);
     return { ...answers, failures: new Map(open()) };
   }
 
   /** False if the node of a failed call has left, or has opened neither its store nor its port. */
-  private mayServe(id: string, reason: string): boolean {
+  private mayServe(id: string, isPortClosed: boolean): boolean {
     const member = this.members.find(({ nodeId }) => nodeId === id);
-    return member !== undefined && (member.index !== undefined || !reason.includes("ECONNREFUSED"));
+    return member !== undefined && (member.index !== undefined || !isPortClosed);
   }
 
   report<Request, Result>(

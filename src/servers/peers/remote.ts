@@ -118,7 +118,8 @@ async function secured(socket: TLSSocket, address: string): Promise<void> {
     if (socket.destroyed) throw new Error("closed");
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    const detail = `${address}: ${code ?? message}`;
-    throw new StrongroomError("PEER_UNREACHABLE", detail, { cause: error });
+    const systemCode = code ?? message;
+    const options = { cause: error, facts: { systemCode } };
+    throw new StrongroomError("PEER_UNREACHABLE", `${address}: ${systemCode}`, options);
   }
 }

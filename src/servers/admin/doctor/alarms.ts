@@ -1,289 +1,222 @@
 /**
- * Finds a node's problems that need an operator, each with its remedy. The thresholds match the
- * rules in ops/alerts.
+ * Checks a node for problems that need an operator. Both `health` and `strongroom_alarm_active`
+ * report the result, so they cannot disagree. A problem that names no alarm has its own metric, and
+ * a rule with the same threshold in ops/alerts.
  * @module
  */
 
-import { errorTable, isErrorCode } from "../../../base/errors.ts";
-import type { Alarm as AlarmMessage } from "../../../proto/strongroom/admin/v1/admin_pb.ts";
+import { alarmTable } from "../../../base/alarm.ts";
+import { parseError } from "../../../base/errors.ts";
 import type { BackupStatus } from "../../../replica/api/backup-api.ts";
-import { etcdRefusalsIn } from "../../../replica/api/doctor-api.ts";
 import type { ClusterMember } from "../client.ts";
-import type { Plain } from "../convert.ts";
-import { kekWarnings } from "../health.ts";
+import { kekProblems } from "../health.ts";
 import type { Snapshot } from "../metrics/family.ts";
+import { type Alarm, alarmOf, type Problem, problemFor } from "./problem.ts";
+import { raisedProblems, recentEvents } from "./raised.ts";
 import { type Risk, riskAreas } from "./risks.ts";
 
-export type Alarm = Plain<AlarmMessage>;
-type Area = "service" | "encryption" | "backup";
-type Row = readonly [isCritical: boolean, what: string, todo: string];
+export type Facts = Pick<
+  Snapshot,
+  "node" | "keyring" | "capability" | "audit" | "groups" | "risks"
+>;
+/** The results of some checks, with false for each one that has passed. */
+type Found = (Problem | false)[];
 
 const backupLagMsMax = 30_000;
 const reservesMin = 4;
 const searchMemoryShareMax = 0.8;
 
-export const alarmOf = (area: Area, [isCritical, what, todo]: Row): Alarm => ({
-  area,
-  isCritical,
-  what,
-  todo,
-  risk: "",
-});
-
-export const alarmOfRisk = ({ name, level, what, todo }: Risk): Alarm => ({
-  area: riskAreas[name],
-  isCritical: level === "critical",
-  what,
-  todo,
-  risk: name,
-});
-
-/**
- * Extracts the facts and the remedy from a message that contains an error code. Returns null for
- * other messages.
- */
-function explained(text: string): [what: string, todo: string] | null {
-  const [, before, code = "", rest] = /^(.*?)\[([A-Z_]+)\] (.*)$/s.exec(text) ?? [];
-  if (!isErrorCode(code)) return null;
-  const { what, kept, todo } = errorTable[code];
-  const [told] = rest.split(`; ${kept};`);
-  return [before + (told.startsWith(what) ? told : `${what} (${told})`), todo];
+export function alarmOfRisk({ name, level, what, todo }: Risk): Alarm {
+  const isCritical = level === "critical";
+  return { ...alarmOf({ what, todo, isCritical }, riskAreas[name]), risk: name };
 }
 
-/** Splits a line of the form "problem: remedy", as printed by `cluster doctor` and `/readyz`. */
-export function alarmIn(area: Area, isCritical: boolean, line: string): Alarm {
-  const at = line.search(/: (?![^(]*\))/);
-  const plain = at < 0 ? ([line, ""] as const) : ([line.slice(0, at), line.slice(at + 2)] as const);
-  return alarmOf(area, [isCritical, ...(explained(line) ?? plain)]);
-}
-
-const verifyBackup =
-  "verify the backup, and check for a cloned node or a lifecycle rule that expires objects";
-
-const seeGuide = "see docs/operations/corruption.md";
-
-/** Logged events that leave no other trace. They are reported for ten minutes. */
-const eventAlarms: Readonly<Record<string, readonly [Area, ...Row]>> = {
-  "backup-damaged": ["backup", true, "the backup has a missing or corrupted object", verifyBackup],
-  "backup-new-timeline": ["backup", false, "the backup has started a new timeline", verifyBackup],
-  "backup-unreadable": [
-    "backup",
-    false,
-    "the backup destination refuses reads",
-    "allow the node to list and read its objects",
-  ],
-  "clock-outvoted": [
-    ...(["service", false, "this node's clock disagrees with those of its group"] as const),
-    "correct the system clock, because a second wrong clock could expire keys early",
-  ],
-  "entry-dropped": [
-    "service",
-    false,
-    "a request crashed the node, and its log entry was dropped",
-    "find its user and command in the node's log, and see docs/operations/failed-entries.md",
-  ],
-  "flush-failed": ["service", false, "a flush to the store failed", "check the disk"],
-  "leader-unreachable": [
-    ...(["service", false, "the node has handed over because no follower could reach it"] as const),
-    "check its peer port and the firewalls",
-  ],
-  "lock-soon": [
-    ...(["encryption", true, "no KEK can unwrap the data keys, so the node will stop"] as const),
-    "repair a KEK before --lock-without-kek expires",
-  ],
-  "log-end-discarded": [
-    ...(["service", false, "the start has discarded an incomplete write in the log"] as const),
-    `unless a crash has interrupted that write, check the disk, and ${seeGuide}`,
-  ],
-  "log-entry-corrupted": [
-    ...(["service", false, "a member of etcd has returned a corrupted log entry"] as const),
-    `check the disks of etcd, and ${seeGuide}`,
-  ],
-  "mixed-versions": [
-    ...(["service", false, "a node of the cluster has run an incompatible version"] as const),
-    "find its name in this node's log, and see docs/operations/upgrade.md",
-  ],
-  "position-unrecorded": [
-    "service",
-    false,
-    "the state directory cannot record the log's position",
-    "check its free space and permissions",
-  ],
-  "record-damaged": [
-    ...(["service", true, "a stored record is corrupted"] as const),
-    `run \`strongroom verify\`, delete no files, and ${seeGuide}`,
-  ],
-  "search-indexing-failed": [
-    ...(["service", false, "documents cannot be read for a search index"] as const),
-    "read the node's log, check the disk, and run `strongroom verify`",
-  ],
-  "store-repaired": [
-    ...(["service", false, "the store was corrupted, and has been repaired"] as const),
-    `check the disk, and ${seeGuide}`,
-  ],
-  "rewrite-failed": ["encryption", false, "a rewrite cannot finish", "read the node's log"],
-  "rotation-failed": ["encryption", false, "a key rotation failed", "read the node's log"],
-};
-
-/** In a cluster, the doctor reports the state of the members. */
-function stateAlarms({ status }: Snapshot["node"]): Alarm[] {
-  const { cluster, state, haltReason, writesRefused } = status;
-  if (cluster !== undefined) return [];
-  if (state === "halted") return [alarmIn("service", true, `the node has halted: ${haltReason}`)];
-  if (writesRefused === undefined) return [];
-  return [alarmIn("service", true, `the node is refusing writes: ${writesRefused}`)];
-}
-
-function serviceRows({ node: { disk, index }, audit }: Facts): (Row | false)[] {
+/** In a cluster, the check of the members reports refused writes. */
+function stateProblems({ node: { status }, groups }: Facts): Found {
+  const { cluster, state, haltReason = "", writesRefused } = status;
+  const directory = groups?.directory?.problem ?? null;
+  const isRefusing = cluster === undefined && state !== "halted" && writesRefused !== undefined;
   return [
-    disk.freeBytes < reservesMin * disk.reserveBytes && [
-      false,
-      "the disk is almost full, so the node will soon refuse writes",
-      "enlarge the disk, or delete keys or other files on it",
-    ],
-    index.records >= 0.9 * index.recordsMax && [
-      false,
-      "the key index has used over 90% of its memory; at 100%, keys are evicted or refused",
-      "delete keys, give the nodes more memory, or move slots to another group",
-    ],
-    audit?.failing === true && [
-      false,
-      "the audit log cannot be written",
-      "free some disk space, or correct the file's permissions",
-    ],
+    state === "halted" && { event: "halted", what: "the node has halted", error: haltReason },
+    isRefusing && { isCritical: true, what: "the node is refusing writes", error: writesRefused },
+    directory !== null && {
+      what: "",
+      error: directory.explain(),
+      ...(directory.code === "DIRECTORY_CONFLICT" && { event: "directory-conflict" }),
+      ...(directory.code === "DIRECTORY_UNREACHABLE" && { event: "directory-unreachable" }),
+    },
   ];
 }
 
-function corruptionAlarms({ corruption, status }: Snapshot["node"]): Alarm[] {
-  if (corruption.length === 0) return [];
-  const what = `some store segments are corrupted or unreadable, such as ${corruption[0]}`;
+function spaceProblems({ node: { disk, index, alarmAgesMs }, audit }: Facts): Found {
+  return [
+    disk.freeBytes < reservesMin * disk.reserveBytes && {
+      what: "the disk is almost full, so the node will soon refuse writes",
+      todo: alarmTable["disk-full"].remedy,
+      ...(alarmAgesMs.has("disk-full") && { event: "disk-full" }),
+    },
+    index.records >= 0.9 * index.recordsMax && {
+      ...problemFor("index-memory"),
+      what: "the key index has used over 90% of its memory; at 100%, keys are evicted or refused",
+    },
+    audit?.failing === true && {
+      what: "the audit log cannot be written",
+      todo: "free some disk space, or correct the file's permissions",
+    },
+  ];
+}
+
+function corruptionProblems({ node }: Facts): Found {
+  const { corruption, status, jobFailures } = node;
+  const recent = recentEvents(node);
+  const isRepaired = recent.includes("store-repaired") && corruption.length === 0;
+  const record = recent.includes("record-damaged") && !isRepaired && problemFor("record-damaged");
+  if (corruption.length === 0) return [record];
   const todo =
     status.cluster === undefined
-      ? `keep the directory, and overwrite the unreadable keys or restore a backup; ${seeGuide}`
-      : `the node repairs itself once another one has verified its store; ${seeGuide}`;
-  const waits = (status.failingJobs ?? []).filter(({ name }) => name === "store-repair");
+      ? "keep the directory, and overwrite the unreadable keys or restore a backup"
+      : "the node repairs itself once another one has verified its store";
+  const repair = jobFailures.find(({ alarm }) => alarm === "store-repair-waits");
   return [
-    alarmOf("service", [true, what, todo]),
-    ...waits.map(({ problem }) => alarmIn("service", true, problem)),
+    {
+      event: "store-corrupted",
+      what: `some store segments are corrupted or unreadable, such as ${corruption[0]}`,
+      todo: `${todo}; see docs/operations/corruption.md`,
+    },
+    repair !== undefined && {
+      event: "store-repair-waits",
+      what: "the store cannot be repaired yet",
+      error: repair.problem,
+    },
+    record,
   ];
 }
 
-function searchRows({ node: { search } }: Facts): (Row | false)[] {
-  const todo = "raise `search-bytes-max`, or drop an index";
+function searchProblems({ node: { search } }: Facts): Found {
   return [
-    search.discarded > 0 && [true, "a search index was discarded, so its queries fail", todo],
-    search.suspended > 0 && [
-      true,
-      "a search index is suspended, so its queries fail",
-      "find it with FT.INFO; drop it with FT.DROPINDEX, or resume it with ACL UNBLOCK (or by " +
-        "removing `--search-indexing off`)",
-    ],
-    search.bytes > searchMemoryShareMax * search.bytesMax && [
-      false,
-      "the search indexes are close to their memory limit, at which writes to their keys fail",
-      todo,
-    ],
+    search.discarded > 0 && problemFor("search-index-discarded"),
+    search.suspended > 0 && problemFor("search-index-suspended"),
+    search.bytes > searchMemoryShareMax * search.bytesMax && {
+      what:
+        "the search indexes are close to their memory limit, at which writes to their keys " +
+        "fail",
+      todo: alarmTable["search-index-discarded"].remedy,
+    },
   ];
 }
 
-function encryptionRows({ node: { status }, keyring, capability }: Facts): (Row | false)[] {
-  const { encryption, erasure } = status;
+/** A job that has an alarm is reported with that alarm. */
+function jobProblems({ node: { jobFailures } }: Facts): Found {
+  return jobFailures.map(({ name, problem: error, alarm, isStuck }): Problem | false => {
+    if (parseError(error)?.code === "JOB_SUSPENDED")
+      return { event: "job-suspended", what: "", error };
+    // No failover causes these two failures, so there is no need to wait until the job is stuck.
+    if (alarm === "etcd-refuses") return { event: alarm, what: "", error };
+    if (alarm === "kek-renewal-failed")
+      return { event: alarm, what: "a KEK's token was not renewed", error };
+    return alarm === null && isStuck && { what: `the background job ${name} keeps failing`, error };
+  });
+}
+
+function encryptionProblems({ node: { status }, keyring, capability }: Facts): Found {
+  const hasPlaintext = keyring.keys.some(({ id, bytes }) => id === 0 && bytes > 0);
   return [
-    !encryption && [
-      true,
-      "the node is writing unencrypted data",
-      "follow docs/operations/plaintext-to-sealed.md, starting at `strongroom encryption " +
+    !status.encryption && {
+      isCritical: true,
+      what: "the node is writing unencrypted data",
+      todo:
+        "follow docs/operations/plaintext-to-sealed.md, starting at `strongroom encryption " +
         "bootstrap`",
-    ],
-    encryption &&
-      keyring.keys.some(({ id, bytes }) => id === 0 && bytes > 0) && [
-        false,
-        "the store still contains unencrypted data",
-        "run `strongroom keys rewrite 0`",
-      ],
+    },
+    status.encryption &&
+      hasPlaintext && {
+        what: "the store still contains unencrypted data",
+        todo: "run `strongroom keys rewrite 0`",
+      },
     keyring.bootstrapped &&
-      !capability.sidecarUsable && [
-        false,
-        "the keyring file is not up to date",
-        "check the data directory's free space and permissions, then run `strongroom keys resync`",
-      ],
-    erasure !== undefined &&
-      (erasure.problem !== "" || erasure.late) && [
-        erasure.late,
-        erasure.late ? "erasure may miss its deadline" : "an erasure cannot continue",
-        "`strongroom erase status` shows the reason",
-      ],
+      !capability.sidecarUsable && {
+        what: "the keyring file is not up to date",
+        todo:
+          "check the data directory's free space and permissions, then run `strongroom keys " +
+          "resync`",
+      },
   ];
 }
 
-/** The KEK itself passes its health checks until the token has expired. */
-function renewalAlarms({ status: { failingJobs = [] } }: Snapshot["node"]): Alarm[] {
-  return failingJobs
-    .filter(({ name }) => name === "kek-renewal")
-    .map(({ problem }) =>
-      alarmIn("encryption", false, `a KEK's token was not renewed: ${problem}`),
-    );
-}
-
-/** The jobs whose failures have alarms of their own. */
-const reportedJobs = /^(backup|erasure|kek-renewal|search-indexing|store-repair)|etcd-access$/;
-
-function jobAlarms({ status, stuckJobs }: Snapshot["node"]): Alarm[] {
-  const isSuspended = ({ problem }: { problem: string }) => problem.startsWith("[JOB_SUSPENDED]");
-  const suspended = (status.failingJobs ?? []).filter(isSuspended);
-  const stuck = stuckJobs
-    .filter((job) => !reportedJobs.test(job.name) && !isSuspended(job))
-    .map(({ name, problem }) => `the background job ${name} keeps failing: ${problem}`);
-  const lines = [...etcdRefusalsIn(status.failingJobs), ...stuck];
+function keyProblems({ node, keyring }: Facts): Found {
+  const { erasure, cluster } = node.status;
+  const recent = recentEvents(node);
+  const isIncapable = cluster?.incapable != null;
+  const hasOutgrown =
+    recent.includes("erasure-late") && (node.alarmCodes.get("ERASE_DEADLINE_SHORT") ?? 0) > 0;
   return [
-    ...suspended.map(({ problem }) => alarmIn("service", true, problem)),
-    ...lines.map((line) => alarmIn("service", false, line)),
+    (erasure?.late === true || hasOutgrown) && problemFor("erasure-late"),
+    erasure !== undefined && erasure.problem !== "" && problemFor("erasure-blocked"),
+    ...kekProblems(keyring),
+    isIncapable && recent.includes("kek-unavailable") && problemFor("kek-unavailable"),
+    isIncapable && node.alarmAgesMs.has("registration-waits") && problemFor("registration-waits"),
   ];
 }
 
-export type Facts = Pick<Snapshot, "node" | "keyring" | "capability" | "audit">;
-
-/** @param events - The names of the events in the last ten minutes. */
-export function nodeAlarms(facts: Facts, events: readonly string[]): Alarm[] {
-  const inArea = (area: Area, rows: (Row | false)[]) =>
-    rows.flatMap((row) => (row === false ? [] : [alarmOf(area, row)]));
-  const isRepaired = events.includes("store-repaired") && facts.node.corruption.length === 0;
+function ownBackupProblems({ node: { status, alarmAgesMs }, risks }: Facts): Found {
+  const { backup } = status;
+  const isMissed = risks.some(({ name }) => name === "no-backup");
   return [
-    ...stateAlarms(facts.node),
-    ...corruptionAlarms(facts.node),
-    ...inArea("service", [...serviceRows(facts), ...searchRows(facts)]),
-    ...inArea("encryption", encryptionRows(facts)),
-    ...renewalAlarms(facts.node),
-    ...jobAlarms(facts.node),
-    ...kekWarnings(facts.keyring).map((line) => alarmIn("encryption", /^no KEK/.test(line), line)),
-    ...Object.entries(eventAlarms)
-      .filter(([event]) => events.includes(event))
-      .filter(([event]) => event !== "record-damaged" || !isRepaired)
-      .map(([, [area, ...row]]) => alarmOf(area, row)),
+    isMissed && alarmAgesMs.has("backup-missing") && problemFor("backup-missing"),
+    backup !== undefined &&
+      backup.state !== "standby" &&
+      backup.problem !== "" &&
+      backupFailure(backup),
   ];
+}
+
+/** Adds the alarms that are not named yet, so that the most detailed description is kept. */
+export function withUnnamed(alarms: readonly Alarm[], more: readonly Alarm[]): Alarm[] {
+  const named = new Set(alarms.map(({ event }) => event));
+  return [...alarms, ...more.filter(({ event }) => event === "" || !named.has(event))];
+}
+
+/** Everything that only this node can know about, including its risks. */
+export function nodeAlarms(facts: Facts): Alarm[] {
+  const run = (area: string, ...checks: ((facts: Facts) => Found)[]): Alarm[] =>
+    checks.flatMap((check) => check(facts)).flatMap((one) => (one ? [alarmOf(one, area)] : []));
+  const checked = [
+    ...run("service", stateProblems, corruptionProblems, spaceProblems, searchProblems),
+    ...run("service", jobProblems),
+    ...run("encryption", encryptionProblems, keyProblems),
+    ...run("backup", ownBackupProblems),
+  ];
+  const raised = raisedProblems(facts.node).map((problem) => alarmOf(problem));
+  const all = raised.reduce((known, alarm) => withUnnamed(known, [alarm]), checked);
+  return [...all, ...facts.risks.map(alarmOfRisk)];
+}
+
+type BackupFacts = Pick<BackupStatus, "problem" | "lagMs"> & { readonly state: string };
+
+function backupFailure({ state, problem, lagMs }: BackupFacts): Problem {
+  const isCritical = lagMs > backupLagMsMax || state !== "current";
+  return { event: "backup-failed", isCritical, what: "the backup is failing", error: problem };
 }
 
 /** @param backup - The leader's backup status. */
-export function backupAlarms(
-  backup: Pick<BackupStatus, "problem" | "lagMs"> & { readonly state: string },
-): Alarm[] {
+export function backupAlarms(backup: BackupFacts): Alarm[] {
   const { state, problem, lagMs } = backup;
-  const isLate = lagMs > backupLagMsMax;
-  const wait = "wait for the base backup that the node is uploading";
-  if (problem !== "")
-    return [alarmIn("backup", isLate || state !== "current", `the backup is failing: ${problem}`)];
-  if (state === "gap")
-    return [alarmOf("backup", [true, "the newest writes cannot be restored", wait])];
-  return state === "starting" ? [alarmOf("backup", [isLate, "the backup is not ready", wait])] : [];
+  const waiting = (what: string, isCritical: boolean): Alarm[] => {
+    const todo = "wait for the base backup that the node is uploading";
+    return [alarmOf({ what, todo, isCritical }, "backup")];
+  };
+  if (problem !== "") return [alarmOf(backupFailure(backup))];
+  if (state === "gap") return waiting("the newest writes cannot be restored", true);
+  return state === "starting" ? waiting("the backup is not ready", lagMs > backupLagMsMax) : [];
 }
 
 /** The followers that could not continue the backup after a failover. */
 export function standbyAlarms(members: readonly ClusterMember[]): Alarm[] {
-  return members.flatMap(({ nodeId, backup }) =>
-    backup?.state === "standby" && backup.problem !== ""
-      ? [alarmIn("backup", false, `node ${nodeId} cannot continue the backup: ${backup.problem}`)]
-      : [],
-  );
+  return members.flatMap(({ nodeId, backup }) => {
+    if (backup?.state !== "standby" || backup.problem === "") return [];
+    const what = `node ${nodeId} cannot continue the backup`;
+    return [alarmOf({ event: "backup-not-shared", what, error: backup.problem })];
+  });
 }
 
 /**

@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import type { EtcdReport, ExaminedNode } from "../client.ts";
 import { directoryProblems, distinctEtcds, etcdProblems } from "./etcds.ts";
+import { lineOf } from "./problem.ts";
 
 /** A report of the etcd with one member at `host`. Without groups, it is a separate directory. */
 function etcd(host: string, groups: number[], changes: Partial<EtcdReport> = {}, failure = "") {
@@ -16,7 +17,10 @@ const dead = (host: string, groups: number[]) => etcd(host, groups, {}, "refused
 
 function problemsOf(...reports: EtcdReport[]): string[] {
   const all = distinctEtcds(reports);
-  return all.flatMap((one) => etcdProblems(one, all)).map((line) => line.split(",")[0]);
+  return all
+    .flatMap((one) => etcdProblems(one, all))
+    .map(lineOf)
+    .map((line) => line.split(",")[0]);
 }
 
 test("etcds: a dead home or directory is named once", () => {
@@ -55,8 +59,8 @@ test("etcds: directories differ by their ids, not by their addresses", () => {
     return { nodeId, index: 1, lacks: [], kekProblems: [], etcdRefusals: [], ...directory };
   };
   const agreeing = [node("a", "1", "http://d"), node("b", "1", "http://proxy"), node("c", "", "")];
-  expect(directoryProblems(agreeing)).toEqual([]);
-  expect(directoryProblems([...agreeing, node("e", "2", "http://home")])).toEqual([
+  expect(directoryProblems(agreeing, [])).toEqual([]);
+  expect(directoryProblems([...agreeing, node("e", "2", "http://home")], [])).toEqual([
     expect.stringContaining("(http://d for node a, b; http://home for node e)"),
   ]);
 });

@@ -8,6 +8,7 @@ import { keepAliveTime } from "../../../platform/process/scheduler.ts";
 import type { StorageReport } from "../../../storage/log/cluster-log.ts";
 import { isSpare } from "../../../storage/log/etcd/members/plan.ts";
 import { etcdProblems } from "./etcds.ts";
+import { lineOf } from "./problem.ts";
 
 /** Each string lists hosts by their letters. */
 const healthy = { voters: "abc", learners: "", voting: "abc", nodes: "abc", unready: "" };
@@ -32,7 +33,10 @@ function examine({ alarms = [], usedBytes = 1, ...changes }: Situation) {
   const machines = reportMachines(file, { endpoints, alarms }, responding);
   const roles = { groups: [0], isDirectory: true, copies: 2, clusterId: "1", members: ["other"] };
   const etcd = { ...roles, endpoints, alarms, machines };
-  return { canLose: machines.failoverProblem === "", text: etcdProblems(etcd, [etcd]).join("\n") };
+  return {
+    canLose: machines.failoverProblem === "",
+    text: etcdProblems(etcd, [etcd]).map(lineOf).join("\n"),
+  };
 }
 
 test.each<[string, Situation, boolean, RegExp]>([

@@ -1,11 +1,12 @@
 /**
  * Finds problems in a cluster that runs its own etcd. Its operator manages machines, and has
- * neither etcd's tools nor its settings. Each line describes a problem and its remedy.
+ * neither etcd's tools nor its settings.
  * @module
  */
 import type { MachineCondition } from "../../../replica/api/machine-api.ts";
 import { voterCount } from "../../../storage/log/etcd/members/plan.ts";
 import type { EtcdReport, MachineReport } from "../client.ts";
+import type { Problem } from "./problem.ts";
 
 type Machine = MachineReport["machines"][number];
 
@@ -18,38 +19,42 @@ export function failoverVerdict({ failoverProblem }: MachineReport): string {
   return `the cluster cannot afford to lose a machine, because ${failoverProblem}`;
 }
 
-function problemOf({ address, isVoter, condition }: Machine, all: readonly Machine[]): string[] {
+function problemOf({ address, isVoter, condition }: Machine, all: readonly Machine[]): Problem[] {
   const first = condition === "down" ? "" : "stop it, and ";
   const remove = `${first}run \`strongroom cluster remove ${address}\``;
   // A fourth machine has already taken the place that a replacement would need.
   const ifGone = isVoter && all.length <= voterCount ? replace(address) : remove;
-  const texts: Record<MachineCondition, string | null> = {
+  const texts: Record<MachineCondition, [what: string, todo: string] | null> = {
     up: null,
     joining: null,
-    down:
-      "is down or cut off: start it, and check the network. " +
-      `If it is permanently gone, ${ifGone}`,
-    "not voting":
-      "is running, but does not vote: read its log, and check its disk and the ports between the " +
-      `machines. If it cannot be repaired, ${ifGone}`,
-    "node down": "votes, but its node is not responding: read its log, and check its peer port",
-    "node not ready": "has a node that could not take over: if this persists, read its log",
+    down: [
+      "is down or cut off",
+      `start it, and check the network. If it is permanently gone, ${ifGone}`,
+    ],
+    "not voting": [
+      "is running, but does not vote",
+      "read its log, and check its disk and the ports between the machines. If it cannot be " +
+        `repaired, ${ifGone}`,
+    ],
+    "node down": ["votes, but its node is not responding", "read its log, and check its peer port"],
+    "node not ready": ["has a node that could not take over", "if this persists, read its log"],
   };
   const text = texts[condition as MachineCondition];
-  return text ? [`machine ${address} ${text}`] : [];
+  return text ? [{ what: `machine ${address} ${text[0]}`, todo: text[1] }] : [];
 }
 
-function lostMajority(machines: readonly Machine[]): string {
+function lostMajority(machines: readonly Machine[]): Problem {
   const down = machines.filter(({ condition }) => condition === "down").map((one) => one.address);
   const what = "the cluster has no majority, or this machine is cut off from it";
   // A recovery refuses to run while any other machine responds.
   if (down.length === 0 || down.length < machines.length - 1)
-    return `${what}: start all machines, read their logs, and check the ports between them`;
-  return (
-    `${what} (no response from ${down.join(", ")}): start those machines, and check the network. ` +
-    "Only if they are permanently gone, run " +
-    `\`strongroom cluster recover --lost ${down.join()} --yes\` with the settings of \`serve\``
-  );
+    return { what, todo: "start all machines, read their logs, and check the ports between them" };
+  return {
+    what: `${what} (no response from ${down.join(", ")})`,
+    todo:
+      "start those machines, and check the network. Only if they are permanently gone, run " +
+      `\`strongroom cluster recover --lost ${down.join()} --yes\` with the settings of \`serve\``,
+  };
 }
 
 /** @param isAlmostFull - True if writes will soon stop for lack of space in etcd. */
@@ -57,33 +62,37 @@ export function machineProblems(
   report: MachineReport,
   { alarms }: Pick<EtcdReport, "alarms">,
   isAlmostFull: boolean,
-): string[] {
+): Problem[] {
   const { machines, hasMajority, failoverProblem } = report;
   if (!hasMajority) return [lostMajority(machines)];
   const todo =
     machines.length < voterCount
       ? "add machines with `strongroom cluster join` and the output of `strongroom cluster token`"
       : "do not stop or restart a working machine until this is resolved";
-  const found = failoverProblem === "" ? [] : [`${failoverVerdict(report)}: ${todo}`];
+  const found: Problem[] = failoverProblem === "" ? [] : [{ what: failoverVerdict(report), todo }];
   found.push(...machines.flatMap((one) => problemOf(one, machines)));
   if (report.isReplacingAuthority)
-    found.push(
-      "a lockout has not finished, so a stolen machine may still reach the cluster's log: unless " +
-        "it is running, repeat `strongroom keys lockout --leaked KEK`",
-    );
+    found.push({
+      what: "a lockout has not finished, so a stolen machine may still reach the cluster's log",
+      todo: "unless it is running, repeat `strongroom keys lockout --leaked KEK`",
+    });
   const freeing = "keep at least two nodes running and check their disks, so that they can trim it";
   if (alarms.some(({ kind }) => kind === "NOSPACE"))
-    found.push(`the cluster's log is full, so all writes are refused: ${freeing}`);
+    found.push({ what: "the cluster's log is full, so all writes are refused", todo: freeing });
   else if (isAlmostFull)
-    found.push(`the cluster's log is near or at the size at which writes stop: ${freeing}`);
+    found.push({
+      what: "the cluster's log is near or at the size at which writes stop",
+      todo: freeing,
+    });
   for (const { member } of alarms.filter(({ kind }) => kind !== "NOSPACE")) {
     // A member's name is its machine's address, with hyphens for the punctuation.
     const owner = machines.find(({ address }) => address.replace(/[^\w.]+/g, "-") === member);
-    found.push(
-      `machine ${owner?.address ?? member} has a corrupted copy of the log: stop all machines, ` +
-        "and run `strongroom cluster recover --lost OTHERS --yes` on another one, with the " +
-        "addresses of the other two (docs/operations/recovery.md)",
-    );
+    found.push({
+      what: `machine ${owner?.address ?? member} has a corrupted copy of the log`,
+      todo:
+        "stop all machines, and run `strongroom cluster recover --lost OTHERS --yes` on another " +
+        "one, with the addresses of the other two (docs/operations/recovery.md)",
+    });
   }
   return found;
 }

@@ -1,14 +1,16 @@
 /**
- * Finds problems in the descriptions of all nodes. Each line describes a problem and its remedy.
+ * Finds problems in the descriptions of all nodes.
  * @module
  */
 
 import { parseSlots, slotCount, union } from "../../../base/slots.ts";
 import type { ClusterMember, MachineReport } from "../client.ts";
+import { lineOf, type Problem } from "./problem.ts";
 
 /** A follower that is this far behind needs seconds to take over. */
 const lagMax = 10_000;
 const backupLagMsMax = 10_000;
+const noLeader = "there is no leader, so writes are unavailable";
 
 /** Number of log entries that the most advanced node has applied and this one has not. */
 export function lagOf(member: ClusterMember, members: readonly ClusterMember[]): number {
@@ -29,29 +31,32 @@ export function groupsOf(
   return [...groups].sort(([one], [other]) => one - other);
 }
 
-function problemOf(member: ClusterMember, members: readonly ClusterMember[]): string | null {
-  const { nodeId, clientAddress, peerAddress, alive, state, problem } = member;
+function problemOf(member: ClusterMember, members: readonly ClusterMember[]): Problem | null {
+  const { nodeId, clientAddress, peerAddress, alive, state, problem: error } = member;
   const name = `node ${nodeId} (${clientAddress})`;
   const answers = state !== "stopped" && state !== "unreachable";
   if (!alive && !answers)
-    return (
-      `${name} is not running or is cut off: start it. If it is permanently gone, run ` +
-      `\`strongroom cluster remove ${nodeId}\``
-    );
+    return {
+      what: `${name} is not running or is cut off`,
+      todo: `start it. If it is permanently gone, run \`strongroom cluster remove ${nodeId}\``,
+    };
   if (state === "unreachable")
-    return (
-      `${name} is unreachable at ${peerAddress}. Unless it has just stopped, check --announce, ` +
-      "--peer-port and firewalls"
-    );
-  if (state === "waiting") return `${name} waits: ${problem}`;
-  if (state === "halted") return `${name} has halted: ${problem}`;
-  if (problem !== "" && member.leads) return `${name} refuses writes: ${problem}`;
-  if (problem !== "") return `${name} has a problem: ${problem}`;
+    return {
+      what: `${name} is unreachable at ${peerAddress}`,
+      todo: "unless it has just stopped, check --announce, --peer-port and firewalls",
+    };
+  if (state === "waiting") return { what: `${name} waits`, error };
+  if (state === "halted") return { event: "halted", what: `${name} has halted`, error };
+  if (error !== "" && member.leads) return { what: `${name} refuses writes`, error };
+  if (error !== "") return { what: `${name} has a problem`, error };
   if (!alive)
-    return `${name} is running, but its liveness record has expired: check its link to etcd`;
+    return {
+      what: `${name} is running, but its liveness record has expired`,
+      todo: "check its link to etcd",
+    };
   const lag = lagOf(member, members);
-  if (lag > lagMax) return `${name} is ${lag} log entries behind: check its disk and CPU`;
-  return null;
+  if (lag <= lagMax) return null;
+  return { what: `${name} is ${lag} log entries behind`, todo: "check its disk and CPU" };
 }
 
 /** Any node can become the leader, so all of them need the same destination. */
@@ -80,14 +85,14 @@ function lacksLeader(members: readonly ClusterMember[]): boolean {
 }
 
 /** Omits what `machineProblems` reports: missing nodes, and the effects of a lost majority. */
-function problemsOnMachines(members: readonly ClusterMember[], report: MachineReport): string[] {
+function problemsOnMachines(members: readonly ClusterMember[], report: MachineReport): Problem[] {
   const isCovered = ({ nodeId, state }: ClusterMember): boolean =>
     state === "stopped" || state === "unreachable"
       ? report.machines.some((one) => one.nodeId === nodeId && one.condition !== "up")
       : state === "serving" && !report.hasMajority;
   const found = members.flatMap((one) => (isCovered(one) ? [] : (problemOf(one, members) ?? [])));
   if (report.hasMajority && lacksLeader(members))
-    found.unshift("there is no leader, so writes are unavailable: if this persists, read the logs");
+    found.unshift({ what: noLeader, todo: "if this persists, read the logs" });
   return found;
 }
 
@@ -95,17 +100,20 @@ export function problemsOfGroup(
   members: readonly ClusterMember[],
   copies: number,
   machines?: MachineReport,
-): string[] {
+): Problem[] {
   if (machines !== undefined) return problemsOnMachines(members, machines);
   const found = members.flatMap((member) => problemOf(member, members) ?? []);
   if (lacksLeader(members))
-    found.unshift(
-      "there is no leader, so writes are unavailable: check that a majority of etcd members are " +
-        "running and responding",
-    );
+    found.unshift({
+      what: noLeader,
+      todo: "check that a majority of etcd members are running and responding",
+    });
   const running = members.filter(({ alive, state }) => alive || state === "serving");
   if (running.length === 1 && (copies > 1 || members.length > 1))
-    found.push("only one node is running: if it fails, the service is down. Start another one");
+    found.push({
+      what: "only one node is running",
+      todo: "if it fails, the service is down. Start another one",
+    });
   return found;
 }
 
@@ -114,6 +122,7 @@ export const ifGroupIsLost = (group: number): string =>
   `\`strongroom cluster remove-group ${group} --force --give-slots-to GROUP\``;
 
 /**
+ * The lines of `cluster doctor` about the members of all groups.
  * @param copies - The `copies` setting. If it is 1, a group may intentionally have only one node.
  * @param known - The numbers of all groups, including those without a member in the directory.
  */
@@ -126,7 +135,7 @@ export function problemsOf(
   const groups = groupsOf(members);
   const found = groups.flatMap(([group, nodes]) => {
     const inGroup = groups.length === 1 ? "" : `group ${group}: `;
-    const problems = problemsOfGroup(nodes, copies, machines);
+    const problems = problemsOfGroup(nodes, copies, machines).map(lineOf);
     if (nodes.every(({ alive, state }) => !alive && ["stopped", "unreachable"].includes(state)))
       problems.push(`none of its nodes is running. ${ifGroupIsLost(group)}`);
     return problems.map((problem) => inGroup + problem);

@@ -6,6 +6,7 @@
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import type { AuditMetrics } from "../../../audit/log.ts";
+import { type AlarmEvent, isAlarmEvent } from "../../../base/alarm.ts";
 import { formatSlots } from "../../../base/slots.ts";
 import { withTimeout } from "../../../base/timeout.ts";
 import { systemScheduler } from "../../../platform/process/scheduler.ts";
@@ -29,18 +30,11 @@ import { clusterMembers, etcdsOf, groupNumbers, stoppedMembers } from "../cluste
 import { toMessage, toPlain } from "../convert.ts";
 import type { OtherGroups } from "../groups.ts";
 import { History, sampleAgeMsMax, sampleEveryMs, withLoadOf } from "../history.ts";
-import {
-  type Alarm,
-  alarmIn,
-  alarmOf,
-  alarmOfRisk,
-  backupAlarms,
-  mergeAlarms,
-  nodeAlarms,
-  standbyAlarms,
-} from "./alarms.ts";
+import { backupAlarms, mergeAlarms, nodeAlarms, standbyAlarms, withUnnamed } from "./alarms.ts";
 import { distinctEtcds, etcdProblems, hasQuorum, repeatsOutage } from "./etcds.ts";
 import { ifGroupIsLost, problemsOfGroup } from "./members.ts";
+import { type Alarm, alarmOf } from "./problem.ts";
+import { recentEvents } from "./raised.ts";
 import type { RiskSource } from "./risks.ts";
 
 /** Nodes and etcd members have 2 seconds to respond. */
@@ -50,16 +44,27 @@ const etcdAgeMsMax = 10_000;
 const countingShareMax = 0.002;
 
 type GroupInit = MessageInitShape<typeof GroupHealthSchema>;
-interface Part {
-  readonly groups: readonly GroupInit[];
+interface Report {
   readonly alarms: readonly Alarm[];
+  /** The names of recent alarms, which need not be active. */
+  readonly events: readonly string[];
+}
+interface Part extends Report {
+  readonly groups: readonly GroupInit[];
   readonly etcds: readonly EtcdReport[];
 }
 
-const alarmsCall = definePeerCall(
-  "admin.alarms",
-  { idempotent: true },
-  async (own: () => Alarm[]) => own(),
+const alarmsCall = definePeerCall("admin.alarms", { idempotent: true }, async (own: () => Report) =>
+  own(),
+);
+
+/** A node ignores the name of an alarm that only a later version raises. */
+const acknowledgeCall = definePeerCall(
+  "admin.acknowledge",
+  { idempotent: true, timeoutMs: 5000 },
+  async (backend: AdminBackend, event: string) => {
+    if (isAlarmEvent(event)) backend.acknowledgeAlarm(event);
+  },
 );
 
 /** The request is a period instead of a time, because the nodes' clocks may differ. */
@@ -93,7 +98,7 @@ function alarmsOfGroups(parts: readonly Part[]): Alarm[] {
 function etcdAlarms(etcds: readonly EtcdReport[]): Alarm[] {
   return etcds.flatMap((etcd) => {
     const isCritical = etcd.groups.length > 0 && (!hasQuorum(etcd) || etcd.alarms.length > 0);
-    return etcdProblems(etcd, etcds).map((line) => alarmIn("service", isCritical, line));
+    return etcdProblems(etcd, etcds).map((problem) => alarmOf({ ...problem, isCritical }));
   });
 }
 
@@ -119,7 +124,8 @@ export class Overview {
     this.#commands = commands;
     this.#audit = audit;
     this.#risks = risks;
-    backend.cluster?.peers.serve(() => this.#ownAlarms(), [alarmsCall]);
+    backend.cluster?.peers.serve(() => this.#ownReport(), [alarmsCall]);
+    backend.cluster?.peers.serve(backend, [acknowledgeCall]);
     backend.cluster?.peers.serve(this.history, [loadCall]);
     this.#timer = setInterval(() => this.#sample(), sampleEveryMs).unref();
     this.#sample();
@@ -165,10 +171,13 @@ export class Overview {
     const etcds = distinctEtcds(parts.flatMap((part) => part.etcds));
     const alarms = [
       ...(others === null ? [] : etcdAlarms(etcds)),
-      ...alarmsOfGroups(parts).filter(({ what }) => !repeatsOutage(what, etcds)),
+      ...alarmsOfGroups(parts).filter(({ code }) => !repeatsOutage(code, etcds)),
     ];
+    const events = new Set(parts.flatMap((part) => part.events));
+    for (const { event } of alarms) events.delete(event);
     return create(GetHealthResponseSchema, {
       alarms: alarms.toSorted((one, other) => +other.isCritical - +one.isCritical),
+      inactiveEvents: [...events].sort(),
       groups: parts.flatMap((part) => part.groups),
       etcds: etcds.map((etcd) => toMessage(EtcdReportSchema, etcd)),
       nodeId: node.status.nodeId,
@@ -177,6 +186,13 @@ export class Overview {
       diskFreeBytes: BigInt(Math.round(node.disk.freeBytes)),
       ...(node.status.scrub && { scrub: toMessage(ScrubStatusSchema, node.status.scrub) }),
     });
+  }
+
+  /** Ends an alarm on the running nodes of this group. @throws an error that names the node. */
+  async acknowledge(event: AlarmEvent): Promise<void> {
+    const { cluster } = this.#backend;
+    if (cluster === null) this.#backend.acknowledgeAlarm(event);
+    else await cluster.peers.atEveryNode(acknowledgeCall, event);
   }
 
   /** Counting is slow while many keys are unflushed, so it is then repeated less often. */
@@ -203,37 +219,34 @@ export class Overview {
     return this.#etcds;
   }
 
-  /** The alarms that only this node can know about, including its risks. */
-  #ownAlarms(): Alarm[] {
+  #ownReport(): Report {
     const { keys, cluster } = this.#backend;
-    const problem = cluster?.groups?.directory?.problem ?? null;
-    const isConflict = problem?.code === "DIRECTORY_CONFLICT";
     const node = this.#backend.metrics();
-    const facts = {
+    const alarms = nodeAlarms({
       node,
       keyring: keys.keyring(),
       capability: keys.capability(),
       audit: this.#audit,
-    };
-    return [
-      ...nodeAlarms(facts, this.history.eventsAt(node.uptimeMs)),
-      ...(problem === null ? [] : [alarmIn("service", isConflict, problem.explain())]),
-      ...this.#risks().map(alarmOfRisk),
-    ];
+      groups: cluster?.groups ?? null,
+      risks: this.#risks(),
+    });
+    return { alarms, events: recentEvents(node) };
   }
 
   /** The alarms of this group's nodes. A node that does not respond raises a separate alarm. */
-  async #alarmsOfNodes(): Promise<Alarm[]> {
+  async #reportOfNodes(): Promise<Report> {
     const { cluster } = this.#backend;
-    if (cluster === null) return this.#ownAlarms();
-    const byNode = new Map([[cluster.self.nodeId, this.#ownAlarms()]]);
+    const own = this.#ownReport();
+    if (cluster === null) return own;
+    const byNode = new Map([[cluster.self.nodeId, own.alarms]]);
     const others = cluster.members.filter(({ alive, nodeId }) => alive && !byNode.has(nodeId));
     const replies = await Promise.all(
       others.map((member) => within(waitsMs.alarms, cluster.peers.atNode(member, alarmsCall))),
     );
-    for (const [n, alarms] of replies.entries())
-      if (alarms !== null) byNode.set(others[n].nodeId, alarms);
-    return mergeAlarms(byNode);
+    for (const [n, reply] of replies.entries())
+      if (reply !== null) byNode.set(others[n].nodeId, reply.alarms);
+    const events = [own, ...replies].flatMap((reply) => reply?.events ?? []);
+    return { alarms: mergeAlarms(byNode), events };
   }
 
   async #ownPart(group: number): Promise<Part> {
@@ -241,7 +254,7 @@ export class Overview {
     const { cluster } = backend;
     const [etcds, ofNodes, usersProblem, ...found] = await Promise.all([
       cluster === null ? [] : this.#examineEtcds(cluster),
-      this.#alarmsOfNodes(),
+      this.#reportOfNodes(),
       cluster?.usersProblem(),
       cluster && clusterMembers(backend, "own group"),
       cluster && within(waitsMs.stopped, stoppedMembers(cluster)),
@@ -261,14 +274,14 @@ export class Overview {
     const backup = written && { ...written, drillMs: BigInt(Math.max(...drills)) };
     const isDown = leader === undefined || leader.problem !== "" || leader.state !== "serving";
     const { copies = 1, machines } = etcds.at(0) ?? {};
-    const lines = cluster === null ? [] : problemsOfGroup(toPlain(members), copies, machines);
-    const alarms = [
-      ...lines.map((line) => alarmIn("service", isDown, line)),
+    const problems = cluster === null ? [] : problemsOfGroup(toPlain(members), copies, machines);
+    const ofGroup = [
+      ...problems.map((problem) => alarmOf({ ...problem, isCritical: isDown })),
       ...(backup === undefined ? [] : backupAlarms(toPlain(backup))),
       ...standbyAlarms(toPlain(members)),
-      ...(usersProblem ? [alarmIn("service", false, usersProblem)] : []),
-      ...ofNodes,
+      ...(usersProblem ? [alarmOf({ event: "users-differ", what: "", error: usersProblem })] : []),
     ];
+    const alarms = withUnnamed(ofGroup, ofNodes.alarms);
     const described = {
       group,
       members,
@@ -277,7 +290,7 @@ export class Overview {
       keys: BigInt(this.#countKeys(node)),
       storeBytes: BigInt(status.store.bytes),
     };
-    return { groups: [described], alarms, etcds };
+    return { groups: [described], alarms, events: ofNodes.events, etcds };
   }
 
   async #otherPart(others: OtherGroups, group: number): Promise<Part> {
@@ -289,6 +302,7 @@ export class Overview {
       return {
         groups: answer.groups,
         alarms: toPlain(answer.alarms),
+        events: answer.inactiveEvents,
         etcds: toPlain(answer.etcds),
       };
     }
@@ -303,7 +317,8 @@ export class Overview {
     return {
       groups: [{ group, members }],
       etcds: [],
-      alarms: [alarmOf("service", [true, "its leader is not responding", todo])],
+      events: [],
+      alarms: [alarmOf({ isCritical: true, what: "its leader is not responding", todo })],
     };
   }
 }

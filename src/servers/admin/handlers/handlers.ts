@@ -7,6 +7,7 @@
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { HandlerContext } from "@connectrpc/connect";
+import { isAlarmEvent } from "../../../base/alarm.ts";
 import type { BucketOptions } from "../../../platform/objects/bucket-options.ts";
 import {
   KeyringSchema,
@@ -141,6 +142,14 @@ export function adminHandlers(deps: HandlerDeps): Implementation {
     ...clusterHandlers(deps, changes, groups),
     ...streaming(deps, groups),
     ...surveying(deps, groups),
+    acknowledgeAlarm: async (request) => {
+      const acknowledge = async (): Promise<void> => {
+        if (!isAlarmEvent(request.event)) throw invalid("event must be a name from docs/alarms.md");
+        await deps.overview.acknowledge(request.event);
+      };
+      const { applied } = await changes.local(request, "free", acknowledge);
+      return { applied };
+    },
     checkpoint: async (request) => {
       const { applied } = await changes.local(request, "free", () => backend.checkpoint());
       return { applied };

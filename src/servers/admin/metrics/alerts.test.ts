@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
+import { type AlarmEvent, alarmEvents, alarmTable } from "../../../base/alarm.ts";
 
 const root = fileURLToPath(new URL("../../../../", import.meta.url));
 const rules = join(root, "ops/alerts/strongroom.rules.yml");
@@ -20,10 +21,7 @@ const always = (value: number): string => `${value}x2000`;
 type Case = readonly [alert: string, atMinutes: number, series: Readonly<Record<string, string>>];
 
 const kek = 'strongroom_encryption_kek_healthy{kek="a"}';
-const other = 'strongroom_encryption_kek_healthy{kek="b"}';
 const second = 'strongroom_info{instance="other",node="b"}';
-const directory = (code: string): string =>
-  `strongroom_cluster_directory_problem{code="DIRECTORY_${code}"}`;
 const dirty = {
   strongroom_resident_dirty_bytes: always(40),
   strongroom_resident_limit_bytes: always(100),
@@ -34,8 +32,12 @@ function slow(kind: string): Case[2] {
   return { [bucket("0.1")]: always(0), [bucket("1")]: "0+9x90", [bucket("+Inf")]: "0+9x90" };
 }
 
+const active = (name: AlarmEvent): string =>
+  `strongroom_alarm_active{event="${name}",severity="${alarmTable[name].severity}"}`;
+
 const cases: readonly Case[] = [
-  ["Halted", 6, { 'strongroom_state{state="halted"}': event }],
+  ["AlarmCritical", 6, { [active("entry-skipped")]: event }],
+  ["AlarmWarning", 11, { [active("flush-failed")]: event }],
   ["NodeDown", 50, { strongroom_info: "1x5 stale", up: "1x5 0x55", [second]: always(1) }],
   ["NodeDown", 3, { 'up{job="strongroom"}': always(0) }],
   ["NodeGone", 12, { strongroom_info: "1x5 stale", up: "1x5 stale", [second]: always(1) }],
@@ -48,16 +50,8 @@ const cases: readonly Case[] = [
     { strongroom_certificate_expiry_timestamp_seconds: always(29 * 86_400) },
   ],
   ["CertificateAlmostExpired", 6, { strongroom_certificate_expiry_timestamp_seconds: always(0) }],
-  ["JobFailing", 11, { 'strongroom_job_failing{name="etcd-access"}': always(1) }],
+  ["JobFailing", 11, { 'strongroom_job_failing{name="enrollment",alarm=""}': always(1) }],
   ["Waiting", 7, { 'strongroom_state{state="waiting"}': event }],
-  [
-    "KeyIndexAlmostFull",
-    6,
-    {
-      strongroom_store_index_records: always(95),
-      strongroom_store_index_records_limit: always(100),
-    },
-  ],
   [
     "DiskAlmostFull",
     11,
@@ -66,30 +60,6 @@ const cases: readonly Case[] = [
   ["WritesRefused", 7, { 'strongroom_writes_refused{code="NODE_DISK_FULL"}': event }],
   ["RecordsDoNotOpen", 6, { 'strongroom_encryption_failures_total{code="STORE_DAMAGED"}': event }],
   ["BackupBehind", 2, { strongroom_backup_lag_seconds: always(31) }],
-  ["BackupFails", 11, { strongroom_backup_failing: event }],
-  ["BackupGap", 6, { 'strongroom_alarms_total{event="backup-gap"}': event }],
-  ["RedisReplicaDropped", 6, { 'strongroom_alarms_total{event="redis-replica-dropped"}': event }],
-  ["BackupDisturbed", 6, { 'strongroom_alarms_total{event="backup-new-timeline"}': event }],
-  ["CorruptionFound", 6, { 'strongroom_alarms_total{event="store-corrupted"}': event }],
-  ["CorruptionFound", 6, { 'strongroom_alarms_total{event="sidecar-rebuilt"}': event }],
-  [
-    "CorruptionFound",
-    2,
-    {
-      'strongroom_alarms_total{event="store-repaired"}': always(1),
-      strongroom_uptime_seconds: "10+60x90",
-    },
-  ],
-  ["LeaderUnreachable", 6, { 'strongroom_alarms_total{event="leader-unreachable"}': event }],
-  [
-    "Superseded",
-    2,
-    {
-      'strongroom_alarms_total{event="superseded"}': always(1),
-      'strongroom_state{state="serving"}': always(0),
-    },
-  ],
-  ["StoreDamaged", 6, { strongroom_store_damaged_segments: event }],
   ["NotEncrypted", 61, { strongroom_encryption_enabled: always(0) }],
   [
     "EnvelopeMissing",
@@ -107,11 +77,8 @@ const cases: readonly Case[] = [
       'strongroom_encryption_key_bytes{key_id="0"}': always(5),
     },
   ],
-  ["KekUnhealthy", 11, { [kek]: always(0), [other]: always(1) }],
   ["NoKekHealthy", 11, { [kek]: always(0) }],
   ["KekLost", 7, { strongroom_encryption_kek_lost: event }],
-  ["ErasureBlocked", 22, { strongroom_erasure_blocked: event }],
-  ["ErasureLate", 12, { strongroom_erasure_late: event }],
   [
     "ErasureDeadlineMissed",
     20,
@@ -120,27 +87,6 @@ const cases: readonly Case[] = [
       strongroom_erasure_deadline_seconds: always(600),
     },
   ],
-  [
-    "EntryDropped",
-    2,
-    {
-      'strongroom_alarms_total{event="entry-dropped"}': always(1),
-      strongroom_uptime_seconds: "10+60x90",
-    },
-  ],
-  [
-    "WorkCrashed",
-    2,
-    {
-      'strongroom_alarms_total{event="work-crashed"}': always(1),
-      strongroom_uptime_seconds: "10+60x90",
-    },
-  ],
-  ["LocksSoon", 6, { 'strongroom_alarms_total{event="lock-soon"}': event }],
-  ["BackupNotShared", 6, { 'strongroom_alarms_total{event="backup-not-shared"}': event }],
-  ["UsersDiffer", 6, { 'strongroom_alarms_total{event="users-differ"}': event }],
-  ["RotationFailed", 6, { 'strongroom_alarms_total{event="rotation-failed"}': event }],
-  ["KekRenewalFailed", 22, { 'strongroom_alarms_total{event="kek-renewal-failed"}': "0+1x90" }],
   ["SidecarUnsettled", 6, { strongroom_encryption_sidecar_usable: always(0) }],
   [
     "RotationDue",
@@ -160,11 +106,7 @@ const cases: readonly Case[] = [
   ["SlowReads", 16, slow("read")],
   ["EventLoopSlow", 11, { nodejs_eventloop_lag_p99_seconds: always(0.2) }],
   ["ConnectionsRefused", 12, { strongroom_connections_rejected_total: "0+1x90" }],
-  ["ClockOutvoted", 6, { 'strongroom_alarms_total{event="clock-outvoted"}': event }],
-  ["ClockRefused", 6, { 'strongroom_alarm_codes_total{code="NODE_CLOCK_AHEAD"}': event }],
   ["AuditLogFails", 7, { strongroom_audit_failing: event }],
-  ["SearchIndexSuspended", 6, { 'strongroom_search_indexes{state="suspended"}': event }],
-  ["SearchIndexDiscarded", 6, { 'strongroom_search_indexes{state="discarded"}': event }],
   [
     "SearchMemoryAlmostFull",
     6,
@@ -173,7 +115,6 @@ const cases: readonly Case[] = [
       strongroom_search_memory_limit_bytes: always(100),
     },
   ],
-  ["SearchIndexingFails", 6, { 'strongroom_alarms_total{event="search-indexing-failed"}': event }],
   [
     "SearchDocumentsNotIndexed",
     7,
@@ -190,19 +131,19 @@ const cases: readonly Case[] = [
   ["NoFailover", 16, { strongroom_cluster_can_lose_machine: always(0) }],
   ["MachineDown", 6, { 'strongroom_cluster_machine_up{machine="b:6382"}': always(0) }],
   ["NodeBehind", 6, { strongroom_cluster_behind_entries: always(20_000) }],
-  ["EtcdRecordRefused", 6, { 'strongroom_alarms_total{event="life-refused"}': event }],
   ["SnapshotsRepeat", 6, { 'strongroom_alarms_total{event="snapshot-received"}': "0+1x90" }],
   ["EtcdUnreachable", 6, { strongroom_cluster_etcd_reachable: always(0) }],
-  ["DirectoryUnreachable", 7, { [directory("UNREACHABLE")]: event }],
-  ["DirectoryConflict", 6, { [directory("CONFLICT")]: event }],
-  ["DirectoryIncomplete", 8, { [directory("INCOMPLETE")]: event }],
+  [
+    "DirectoryIncomplete",
+    8,
+    { 'strongroom_cluster_directory_problem{code="DIRECTORY_INCOMPLETE"}': event },
+  ],
   ["EtcdFull", 6, { strongroom_cluster_etcd_full: always(1) }],
   ["EtcdAlmostFull", 6, { strongroom_cluster_etcd_used_ratio: always(0.45) }],
 ];
 
 /** Alerts that a problem of another one also causes. */
 const along: Readonly<Record<string, readonly string[]>> = {
-  NoKekHealthy: ["KekUnhealthy"],
   CertificateAlmostExpired: ["CertificateExpiring"],
 };
 
@@ -210,6 +151,10 @@ const along: Readonly<Record<string, readonly string[]>> = {
 const harmless = {
   'strongroom_certificate_expiry_timestamp_seconds{certificate="a"}': always(32 * 86_400),
   strongroom_info: always(1),
+  // An alarm that has ended, a warning that keeps passing quickly, and a job that has an alarm.
+  [active("halted")]: always(0),
+  [active("directory-unreachable")]: "1 1 0 1 1 0x2000",
+  'strongroom_job_failing{name="backup-base",alarm="backup-failed"}': always(1),
   'strongroom_cluster_info{group_number="1"}': always(1),
   'strongroom_encryption_key_writes_left{state="active",purpose="peer"}': always(0),
   'up{instance="app",job="app"}': always(0),
@@ -246,13 +191,30 @@ test("alerts: each rule has a test", () => {
   expect([...new Set(tested)].sort()).toEqual(named.map(([, name]) => name).sort());
 });
 
-test("alerts: each rule fires for its problem, and only for that", { tags: "promtool" }, () => {
+function expectSuccess(tests: readonly object[]): void {
   const folder = mkdtempSync(join(tmpdir(), "strongroom-alerts-"));
   const file = join(folder, "tests.json");
-  const missing: Case = ["Missing", 3, {}];
-  const tests = [...cases, missing].map(testOf);
   writeFileSync(file, JSON.stringify({ rule_files: [rules], evaluation_interval: "1m", tests }));
   const { status, stdout, stderr } = spawnSync(promtool, ["test", "rules", file]);
   rmSync(folder, { recursive: true });
   expect([status, `${stdout}${stderr}`]).toEqual([0, expect.stringContaining("SUCCESS")]);
+}
+
+test("alerts: each rule fires for its problem, and only for that", { tags: "promtool" }, () => {
+  const missing: Case = ["Missing", 3, {}];
+  expectSuccess([...cases, missing].map(testOf));
+});
+
+test("alerts: every alarm fires, even if no scrape came before it", { tags: "promtool" }, () => {
+  const firing = (minutes: number, ...severities: string[]) => ({
+    expr: 'count by (event, severity) (ALERTS{alertstate="firing",event!=""})',
+    eval_time: `${minutes}m`,
+    exp_samples: alarmEvents
+      .filter((name) => severities.includes(alarmTable[name].severity))
+      .map((name) => ({ labels: active(name).replace("strongroom_alarm_active", ""), value: 1 })),
+  });
+  // Each alarm is active from the first sample on, for the shortest time that a row can choose.
+  const input_series = alarmEvents.map((name) => ({ series: active(name), values: "1x9 0x9" }));
+  const promql_expr_test = [firing(0, "critical"), firing(5, "critical", "warning"), firing(10)];
+  expectSuccess([{ interval: "1m", input_series, promql_expr_test }]);
 });

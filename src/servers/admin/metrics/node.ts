@@ -4,9 +4,11 @@
  */
 
 import { codeIn } from "../../../audit/event.ts";
+import { type AlarmEvent, alarmEvents, alarmTable } from "../../../base/alarm.ts";
 import { usedCertificates } from "../../../platform/net/expiry.ts";
 import type { NodeStatus } from "../../../replica/api/api.ts";
 import { Histogram } from "../../../replica/counters/histogram.ts";
+import { nodeAlarms } from "../doctor/alarms.ts";
 import { riskAreas } from "../doctor/risks.ts";
 import {
   counter,
@@ -17,6 +19,9 @@ import {
   type Snapshot,
   sample,
 } from "./family.ts";
+
+const byAlarm = (value: (event: AlarmEvent) => number) =>
+  alarmEvents.map((event) => sample({ event, severity: alarmTable[event].severity }, value(event)));
 
 const states: readonly NodeStatus["state"][] = ["serving", "waiting", "halted", "stopping"];
 
@@ -59,7 +64,10 @@ const general: readonly Family[] = [
   gauge(
     "strongroom_job_failing",
     "1 for each background job whose last run has failed",
-    ({ node }) => node.status.failingJobs?.map(({ name }) => sample({ name }, 1)) ?? 0,
+    ({ node: { jobFailures } }) =>
+      jobFailures.length === 0
+        ? 0
+        : jobFailures.map(({ name, alarm }) => sample({ name, alarm: alarm ?? "" }, 1)),
   ),
   gauge(
     "strongroom_uptime_seconds",
@@ -67,8 +75,12 @@ const general: readonly Family[] = [
     ({ node }) => node.uptimeMs / 1000,
   ),
   counter("strongroom_alarms_total", "Alarms in the log, by event", ({ node }) =>
-    countsBy("event", node.alarms),
+    byAlarm((event) => node.alarms.get(event) ?? 0),
   ),
+  gauge("strongroom_alarm_active", "1 for each alarm that needs an operator now", (all) => {
+    const active = new Set(nodeAlarms(all).map(({ event }) => event));
+    return byAlarm((event) => (active.has(event) ? 1 : 0));
+  }),
   counter("strongroom_alarm_codes_total", "Alarms in the log, by error code", ({ node }) =>
     countsBy("code", node.alarmCodes),
   ),

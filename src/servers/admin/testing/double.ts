@@ -128,6 +128,10 @@ export class NodeDouble implements AdminBackend, KeyOperations {
     return this.nodeState;
   }
 
+  acknowledgeAlarm(event: string): void {
+    this.calls.push(["acknowledgeAlarm", event]);
+  }
+
   async checkpoint(): Promise<void> {
     await this.change("checkpoint");
   }
@@ -155,7 +159,7 @@ export class NodeDouble implements AdminBackend, KeyOperations {
     const usage = { segments, bytes, deadBytes, records: 3 };
     return {
       status: this.nodeState,
-      stuckJobs: [],
+      jobFailures: [],
       corruption: [],
       uptimeMs: 1000,
       queues: { queues: 1, visible: 2, inFlight: 1, delayed: 0, oldestAgeMs: 5000 },
@@ -186,6 +190,8 @@ export class NodeDouble implements AdminBackend, KeyOperations {
       failures: this.failures,
       disk: { freeBytes: 2 ** 40, reserveBytes: 2 ** 27 },
       alarms: new Map(),
+      alarmAgesMs: new Map(),
+      unacknowledgedAlarms: new Map(),
       alarmCodes: new Map(),
       writes: this.writes,
       batches: 2,
