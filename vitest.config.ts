@@ -1,15 +1,16 @@
 /**
  * Four kinds of tests. `house`: the rules of the repository. `unit`: beside the code, in workers
  * that keep their modules from file to file. `process`: the rest of test/, whole nodes on real
- * files. `smoke`: the few process tests that `npm test` runs. The mode is the tier of the run
+ * files. `smoke`: the process test that `npm test` runs. The mode is the tier of the run
  * (docs/development/testing.md).
  * @module
  */
 
-import { matchesGlob, relative } from "node:path";
+import { globSync } from "node:fs";
+import { relative } from "node:path";
 import { defineConfig } from "vitest/config";
 import { sized } from "./src/platform/testing/sized.ts";
-import { omittedTags, tagsFor } from "./test/support/needs.ts";
+import { isQuickFile, omittedTags, tagsFor } from "./test/support/needs.ts";
 import { readReport, resultsFolder } from "./test/support/results.ts";
 
 /**
@@ -38,13 +39,8 @@ const shared = {
 };
 
 const house = ["test/house/**/*.test.ts"];
-const smoke = [
-  "test/smoke/**/*.test.ts",
-  "test/simulation/simulation.test.ts",
-  "test/upgrade/*.test.ts",
-];
+const smoke = ["test/smoke/**/*.test.ts"];
 const quickProjects = [
-  { name: "house", include: house },
   {
     name: "unit",
     include: ["{src,native,bench}/**/*.test.ts"],
@@ -53,24 +49,32 @@ const quickProjects = [
   },
   { name: "smoke", include: smoke },
 ];
-const processProject = {
-  name: "process",
-  include: ["test/**/*.test.ts"],
-  exclude: [...house, ...smoke],
-};
+const laterProjects = [
+  { name: "house", include: house },
+  { name: "process", include: ["test/**/*.test.ts"], exclude: [...house, ...smoke] },
+];
+
+/** The files of a project that pass a filter, as paths from the root. */
+function filesOf({ include }: { include: string[] }, filter: (file: string) => boolean): string[] {
+  return globSync(include, { cwd: import.meta.dirname }).filter(filter);
+}
 
 function projectsOf(tier: string) {
-  if (tier === "quick") return quickProjects;
-  if (tier !== "rest") return [...quickProjects, processProject];
-  const files = (readReport(resultsFolder, "quick") ?? [])
-    .filter(({ assertionResults }) => assertionResults.some(({ meta }) => meta.omitted))
+  // Each further worker costs CPU time, and so does loading a file only to skip its tests.
+  if (tier === "quick")
+    return quickProjects.map((one) => {
+      return { ...one, include: filesOf(one, isQuickFile), maxWorkers: 2 };
+    });
+  if (tier !== "rest") return [...quickProjects, ...laterProjects];
+  const finished = (readReport(resultsFolder, "quick") ?? [])
+    .filter(({ assertionResults }) => !assertionResults.some(({ meta }) => meta.omitted))
     .map(({ name }) => relative(import.meta.dirname, name));
   const remainders = quickProjects.map((project) => ({
     ...project,
-    include: files.filter((file) => project.include.some((glob) => matchesGlob(file, glob))),
+    include: filesOf(project, (file) => !finished.includes(file)),
     tagsFilter: [omittedTags.join(" || ")],
   }));
-  return [...remainders, processProject];
+  return [...remainders, ...laterProjects];
 }
 
 export default defineConfig(({ mode }) => {

@@ -3,6 +3,7 @@
 # errors).
 set -eu
 here=$(dirname -- "$0")
+[ -t 1 ] || export NO_COLOR=1
 sh "$here/install.sh" --tools
 sh "$here/run.sh" --tool biome check --error-on-warnings .
 sh "$here/run.sh" --tool tsc --noEmit

@@ -1,5 +1,5 @@
 /**
- * Summarizes the results of `scripts/test.sh`: prints the costliest files and the total CPU time,
+ * Summarizes the results of `scripts/test.sh`: prints the costs, unless the tier is quick,
  * each failed test with the first lines of its message, each skipped test with its reason, and then
  * `N passed, N failed, N skipped`. A step that failed without a failed test counts as one failure,
  * so that no error is missed. Its cause is an error outside of the tests, which only the output
@@ -33,7 +33,7 @@ let passed = 0;
 let failed = 0;
 let skipped = 0;
 
-printCosts(isComplete ? 20 : 5);
+if (scope !== "quick") printCosts(isComplete ? 20 : 5);
 countTests(filesEndingIn(".status").flatMap((name) => countStep(basename(name, ".status"))));
 console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
 process.exitCode = failed === 0 && passed > 0 ? 0 : 1;
@@ -61,14 +61,10 @@ function printCosts(filesMax: number): void {
   console.log(`total CPU time: ${Math.round(total)} s`);
 }
 
-/** Explains a failed step, and counts the outcome unless its tests show it. @returns its report. */
+/** Explains a failed step, and counts the failure unless its tests show it. @returns its report. */
 function countStep(step: string): readonly FileResult[] {
-  const report = readReport(folder, step);
-  const files = report ?? [];
-  if (read(`${step}.status`) === "0") {
-    if (report === null) passed++;
-    return files;
-  }
+  const files = readReport(folder, step) ?? [];
+  if (read(`${step}.status`) === "0") return files;
   console.log(`failed: ${step}`);
   explain(files);
   if (!files.some(({ assertionResults }) => assertionResults.some(hasFailed))) {
@@ -103,8 +99,8 @@ function countTests(files: readonly FileResult[]): void {
   if (isComplete) for (const file of unseen) failAsNotRun(file);
   if (scope === "quick")
     console.log(
-      `omitted: ${omitted} tests and ${unseen.size} further test files, which are slow or need ` +
-        "other programs. 'npm run test:all' runs them",
+      `This was the quick tier. 'npm run test:all' adds ${unseen.size} files and ${omitted} ` +
+        "further tests, and 'npm run check' checks formatting, lint and types.",
     );
 }
 

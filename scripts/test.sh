@@ -1,8 +1,8 @@
 #!/bin/sh
-# `test.sh quick|all|rest [ARGUMENT…]` runs the checks and one tier of the tests, even if a step
-# fails. `rest` runs only what the preceding quick run has omitted. It installs only npm packages,
-# inside the clone. Further arguments, such as a file or --shard=1/4, go to vitest. The reports stay
-# in .test-results, and the last line is `N passed, N failed, N skipped`.
+# `test.sh quick|all|rest [ARGUMENT…]` runs one tier of the tests. `rest` runs only what the
+# preceding quick run has omitted. It installs only npm packages, inside the clone. Further
+# arguments, such as a file or --shard=1/4, go to vitest. The reports stay in .test-results, and the
+# last line is `N passed, N failed, N skipped`. Formatting, lint and types belong to check.sh.
 set -u
 cd "$(dirname -- "$0")/.." || exit 1
 tier=$1
@@ -13,16 +13,6 @@ results=$PWD/.test-results
 is_quick_run_current() {
   [ -f "$results/quick.json" ] && sh scripts/build.sh &&
     [ -z "$(find ./* -name node_modules -prune -o -type f -newer "$results/began" -print)" ]
-}
-
-step() {
-  name=$1
-  shift
-  echo "== $name"
-  {
-    "$@"
-    echo $? >"$results/$name.status"
-  } 2>&1 | tee "$results/$name.log"
 }
 
 sh scripts/install.sh --tools || exit 1
@@ -43,20 +33,18 @@ export NODE_COMPILE_CACHE="$PWD/node_modules/.cache/node"
 if [ "$tier" != rest ]; then
   rm -rf "$results"
   mkdir "$results" || exit 1
-  sh scripts/build.sh &
-  step format-and-lint sh scripts/run.sh --tool biome check --error-on-warnings .
-  # Each thread of the compiler would repeat much of the work of the others.
-  tsc="env GOGC=400 sh scripts/run.sh --tool tsc --singleThreaded"
-  step types $tsc --noEmit
-  step console-types $tsc -p console
-  wait
+  sh scripts/build.sh
   touch "$results/began"
 fi
 scope=$tier
 [ $# = 0 ] || scope=part
 rm -f "$results/$scope".*
 export TEST_COSTS_FILE="$results/$scope.costs"
-step "$scope" sh scripts/run.sh --tool vitest run --mode "$tier" \
-  --reporter=default --reporter=json --outputFile.json="$results/$scope.json" "$@"
+[ -t 1 ] || export NO_COLOR=1
+{
+  sh scripts/run.sh --tool vitest run --mode "$tier" --reporter=./test/support/progress.ts \
+    --reporter=json --outputFile.json="$results/$scope.json" "$@"
+  echo $? >"$results/$scope.status"
+} 2>&1 | tee "$results/$scope.log"
 times >"$results/$scope.times"
 sh scripts/run.sh scripts/tally.ts "$results" "$scope"

@@ -23,6 +23,7 @@ jobs:
         with:
           node-version: 20
       - run: npm test
+      - run: npm run check
 
   all:
     strategy:

@@ -1,4 +1,5 @@
 // Goal: a wait leaves neither a waiter nor a timer behind, whichever way it ends.
+// @module-tag slow
 import { expect, test } from "vitest";
 import { isCollected } from "../platform/testing/collected.ts";
 import { ManualTime } from "../platform/testing/manual-time.ts";

@@ -1,5 +1,6 @@
 // Goal: a wait ends with the work or at its limit, and leaves no timer or unhandled error behind.
 // Method: a manual clock, and work that the test settles itself.
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import { keepAliveScheduler } from "../platform/process/scheduler.ts";

@@ -1,6 +1,7 @@
 // Goal: a failed start leaves nothing open, a stop closes everything in order and in time, no key
 // file is overwritten or created for existing data, and errors are printed as code, what, kept,
 // todo.
+// @module-tag slow
 import {
   chmodSync,
   mkdirSync,

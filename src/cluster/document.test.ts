@@ -1,5 +1,6 @@
 // Goal: only an authentic and current keyring document of the expected group is accepted.
 // Method: real documents, and everything that somebody without a KEK can make of them.
+// @module-tag slow
 import { expect, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { moveToKeystore } from "../control/deks.ts";

@@ -1,6 +1,7 @@
 // Goal: a migration to encryption leaves no plaintext on any member or in the shared log, and the
 // group can still take nodes, whichever steps they have missed.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { proposeChange } from "../control/start.ts";

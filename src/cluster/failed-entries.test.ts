@@ -1,6 +1,7 @@
 // Goal: whichever nodes fail at an entry, all of them end with the same data, without an operator.
 // Method: APPEND throws on chosen nodes. The failure timeout is short.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import type { Watchdog } from "../base/ports.ts";

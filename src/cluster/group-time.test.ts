@@ -1,6 +1,7 @@
 // Goal: keys expire by the time that most clocks of a group support, whichever node leads.
 // Method: nodes whose wall clocks the test sets, and a lock whose remaining time it compares.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { replicaOf } from "../backup/write/testing/rig.ts";

@@ -1,6 +1,7 @@
 // Goal: a cluster with several groups records the first slots of each group in its log, and every
 // node of the group knows them, also after a restart.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";

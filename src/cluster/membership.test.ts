@@ -2,6 +2,7 @@
 // and all other nodes continue. Key changes reach every node.
 // Method: whole nodes on a shared log, with copied disks.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";

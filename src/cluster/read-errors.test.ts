@@ -1,6 +1,7 @@
 // Goal: a read error costs a store only if it is corruption and lasts, and then one at a time.
 // Method: whole nodes, whose in-memory disks fail the reads of the store.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, onTestFinished, test, vi } from "vitest";
 import { eventsOf, replicaOf } from "../backup/write/testing/rig.ts";
 import { StrongroomError } from "../base/errors.ts";

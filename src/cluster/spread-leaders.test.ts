@@ -1,4 +1,5 @@
 // Goal: leaders end up evenly spread over the machines, one handover at a time, and then stay.
+// @module-tag slow
 import { expect, test } from "vitest";
 import type { Member } from "../storage/log/cluster-log.ts";
 import { LeaderSpread, steadyMs } from "./spread-leaders.ts";

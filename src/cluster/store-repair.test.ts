@@ -2,6 +2,7 @@
 // costs the last good copy of a record.
 // Method: whole nodes with in-memory disks. Each key has its own size, which identifies its record.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test, vi } from "vitest";
 import { eventsOf, replicaOf } from "../backup/write/testing/rig.ts";
 import { StrongroomError } from "../base/errors.ts";

@@ -25,7 +25,7 @@ const pause = (turns: number): Promise<void> =>
   });
 
 for (const seed of sized([1], [1, 2]))
-  test(`takeover: every write has exactly one fate, seed ${seed}`, { tags: "slow" }, async () => {
+  test(`takeover: every write has exactly one fate, seed ${seed}`, async () => {
     const random = chooser(seed);
     const cluster = new TestCluster();
     const nonces = new Set<string>();

@@ -2,6 +2,7 @@
 // endlessly.
 // Method: whole nodes on a shared log, which stays reachable while peer ports are filtered.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, onTestFinished, test } from "vitest";
 import type { TestNode } from "../node/testing/harness.ts";
 import { pause, until } from "../platform/testing/wait.ts";

@@ -2,6 +2,7 @@
 // feature level is raised.
 // Method: the new build has a second level, to which APPEND belongs.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test } from "vitest";
 import type { Build } from "../base/feature-level.ts";
 import { fresh, openTestNode, type TestNode } from "../node/testing/harness.ts";

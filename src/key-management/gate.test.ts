@@ -1,6 +1,7 @@
 // Goal: a key change that would halt any running node is refused, whichever node receives it, and
 // a node that is down or halted does not prevent a rotation.
 // @module-tag virtual-time
+// @module-tag slow
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { closeAll, TestCluster } from "../cluster/testing/nodes.ts";

@@ -2,6 +2,7 @@
 // it after a rotation. A lost KEK is noticed while the data can still be saved.
 // Method: nodes on an in-memory disk, with test KEKs that fail on demand and with real key files.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

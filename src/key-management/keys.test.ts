@@ -2,6 +2,7 @@
 // further effect, even after a restart, and unsafe operations are refused with a reason.
 // Method: a node on an in-memory disk, with test KEKs that fail on demand.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import type { TestKek } from "../control/testing/world.ts";

@@ -1,6 +1,7 @@
 // Goal: no step of the migration to encryption runs before every node is ready for it.
 // Method: each test violates one precondition, and meets all others.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, test, vi } from "vitest";
 import { TestGroups } from "../cluster/testing/groups.ts";

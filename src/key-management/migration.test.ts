@@ -4,6 +4,7 @@
 // Method: run the steps on an in-memory disk, with a canary in every value and key name. Then
 // repeat them with a crash at each disk operation, a restart, and the remaining steps.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import { fresh, openTestNode, type TestNode, timedFlushes } from "../node/testing/harness.ts";

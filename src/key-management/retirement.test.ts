@@ -1,6 +1,7 @@
 // Goal: a key is destroyed only if no node needs it, and then no copy of it remains.
 // Method: each test violates one precondition, and meets all others.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test, vi } from "vitest";
 import { caughtUp } from "../backup/write/testing/rig.ts";
 import { fresh } from "../node/testing/harness.ts";

@@ -2,6 +2,7 @@
 // KEK opens nothing.
 // Method: each test violates one precondition, for both ways to remove a KEK.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { describe, expect, test, vi } from "vitest";
 import { caughtUp } from "../backup/write/testing/rig.ts";

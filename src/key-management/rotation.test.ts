@@ -1,6 +1,7 @@
 // Goal: a new key becomes active only when every node can use it, and only once.
 // Method: each test violates one precondition, or examines the files at one step.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test, vi } from "vitest";
 import { inStep, leaderOf } from "../cluster/testing/nodes.ts";
 import { epochRotateAt } from "../control/planning.ts";

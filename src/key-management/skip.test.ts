@@ -2,6 +2,7 @@
 // exactly this entry; the skip is authenticated and its reason is kept.
 // Method: the test appends entries to a stopped node's log, and starts the node.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { entryHeaderBytes, writeEntryHeader } from "../formats/codec/log-entry.ts";

@@ -1,6 +1,7 @@
 // Goal: verification finds and reports every location that cannot be decrypted, and reports nothing
 // on an intact node, while clients write and the compactor runs.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test } from "vitest";
 import { openTestNode, type TestNode } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";

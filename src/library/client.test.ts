@@ -1,5 +1,6 @@
 // Goal: calls take effect in the order in which they were made, even if they are not awaited.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test } from "vitest";
 import { noAudit } from "../audit/event.ts";
 import { Strongroom } from "../index.ts";

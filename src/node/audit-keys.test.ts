@@ -3,6 +3,7 @@
 // Method: real nodes write the log. Each forgery gets a recomputed chain and head file, and the
 // node then restarts on it, which must not endorse it.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, onTestFinished, test, vi } from "vitest";
 import { AuditChain, readHead, sha256, withoutChain } from "../audit/chain.ts";
 import { AuditLog } from "../audit/log.ts";

@@ -2,6 +2,7 @@
 // refused. The prices of a script do not depend on the node.
 // Method: a node with a small budget. The limits of changes are their real ones.
 // @module-tag virtual-time
+// @module-tag slow
 import { afterEach, expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { sized } from "../platform/testing/sized.ts";

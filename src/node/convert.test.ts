@@ -2,6 +2,7 @@
 // conversion crashes. A start in the wrong mode is refused, and `verify` accepts a member's copy.
 // Method: whole nodes on in-memory disks, which stop at each operation of a conversion in turn.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import { closeAll, inStep, recover, TestCluster } from "../cluster/testing/nodes.ts";

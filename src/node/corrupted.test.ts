@@ -3,6 +3,7 @@
 // entry.
 // Method: the test corrupts records on an in-memory disk while the node is stopped.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, test, vi } from "vitest";
 import type { Clock } from "../base/ports.ts";

@@ -3,6 +3,7 @@
 // Method: a copy of the disk inside the work stands for a death. The kernel's count of
 // out-of-memory kills distinguishes it from a kill from outside.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, onTestFinished, test, vi } from "vitest";
 import { TestCluster } from "../cluster/testing/nodes.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";

@@ -1,6 +1,7 @@
 // Goal: with `appendfsync everysec` a crash loses only an end of the writes, and nothing that
 // outlasts the process is ahead of the log. Method: a memory disk whose log writes a test can hold.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, onTestFinished, test, vi } from "vitest";
 import { movableClock, openWithBackup, replicaOf } from "../backup/write/testing/rig.ts";
 import { type CrashVariant, MemoryDisk } from "../platform/testing/memory-disk.ts";

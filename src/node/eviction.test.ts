@@ -2,6 +2,7 @@
 // get OOM only if nothing can be evicted.
 // Method: a node on an in-memory disk, with a clock that the test moves.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, onTestFinished, test, vi } from "vitest";
 import { movableClock } from "../backup/write/testing/rig.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";

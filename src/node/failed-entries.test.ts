@@ -2,6 +2,7 @@
 // reply from it. A user who repeats it is blocked.
 // Method: APPEND fails after its change. A copy of the disk at that moment stands for a kill.
 // @module-tag virtual-time
+// @module-tag slow
 import { describe, expect, test } from "vitest";
 import type { AuditEvent } from "../audit/event.ts";
 import type { LogIndex } from "../base/brand.ts";

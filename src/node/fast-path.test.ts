@@ -2,6 +2,7 @@
 // statistics are the same, and none of these features turns the fast path off.
 // Method: two nodes, one with the addon and one without, get the same pipelines through sockets.
 // @module-tag real-time
+// @module-tag slow
 import { once } from "node:events";
 import { connect } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";

@@ -1,6 +1,7 @@
 // Goal: a node with a full, broken or missing disk closes its files, sends one reply per command,
 // appends nothing to the log after a halt, and keeps the log bounded.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import { StrongroomError } from "../base/errors.ts";

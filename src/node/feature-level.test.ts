@@ -2,6 +2,7 @@
 // the newest level, and only the operator raises the level of an existing one.
 // Method: a JSONPath condition with several matches, whose result differs between levels 1 and 2.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, onTestFinished, test } from "vitest";
 import { type Build, thisBuild } from "../base/feature-level.ts";

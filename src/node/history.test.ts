@@ -3,6 +3,7 @@
 // Method: several starts write a log that the store has not flushed. The test writes selected
 // entries to a new log.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test } from "vitest";
 import type { GroupId } from "../base/brand.ts";
 import { readKeyringFile } from "../control/keeper.ts";

@@ -2,6 +2,7 @@
 // data becomes a cluster.
 // Method: whole nodes. A cluster without `groups` writes no row, like those of earlier versions.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import { thisBuild } from "../base/feature-level.ts";

@@ -1,6 +1,7 @@
 // Goal: a node gets its keys only from an authentic keyring of the expected database.
 // Method: the first half of startup runs alone, so that no later check can hide a missing one.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";

@@ -3,6 +3,7 @@
 // next one.
 // Method: whole nodes on an in-memory disk, with files copied, deleted and swapped.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import { TestCluster } from "../cluster/testing/nodes.ts";

@@ -1,5 +1,6 @@
 // Goal: a single node says so when its start discards the last write of its log, and only then.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test } from "vitest";
 import { blockBytes } from "../formats/files/framing.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";

@@ -2,6 +2,7 @@
 // gets every node there without further help.
 // Method: statistical checks that know no format. Each must find something at level 2.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { thisBuild } from "../base/feature-level.ts";

@@ -3,6 +3,7 @@
 // Method: the start fails at one read after the other, and the test counts the open files. The log
 // holds entries after the last flush, so that every step has work to do.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test } from "vitest";
 import type { DiskFile } from "../base/ports.ts";
 import { openSingle, storeValue } from "../key-management/testing/group.ts";

@@ -2,6 +2,7 @@
 // rewrite and the retirement of a key, compaction, expiry and eviction.
 // Method: a node on a disk in memory holds all types of collections.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, test, vi } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";

@@ -3,6 +3,7 @@
 // Method: each case copies an in-memory disk and edits files as an attacker with write access
 // would, with correct checksums.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { crc32 } from "node:zlib";
 import { expect, test } from "vitest";

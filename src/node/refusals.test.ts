@@ -2,6 +2,7 @@
 // a node that has stopped holds no keys.
 // Method: each case violates one condition, and expects the error of that very check.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, test, vi } from "vitest";
 import {

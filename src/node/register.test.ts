@@ -2,6 +2,7 @@
 // fails. Otherwise repeated starts would use up the epochs, because each start takes one.
 // Method: raise the epochs of a node on an in-memory disk, and make its KEK unreachable.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import { thisBuild } from "../base/feature-level.ts";

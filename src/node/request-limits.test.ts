@@ -1,6 +1,7 @@
 // Goal: on a node with little memory, no script, sparse string or reply takes more than its limit,
 // and a replay ends alike on a node with more. Reads end at their time limit, and writes never do.
 // @module-tag virtual-time
+// @module-tag slow
 import { afterEach, expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { call } from "../replica/api/call.ts";

@@ -3,6 +3,7 @@
 // Method: run commands on a node in memory, and read the commands that a follower receives.
 // test/differential/replicas.test.ts sends random commands to real servers.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, onTestFinished, test } from "vitest";
 import { shiftedClock } from "../key-management/testing/erasing.ts";
 import type { NodeDeps } from "../node/open.ts";

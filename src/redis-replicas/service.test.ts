@@ -2,6 +2,7 @@
 // behind, and is never given data that it cannot store.
 // Method: nodes and followers in memory, with a clock that the test moves.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { parseSlots } from "../base/slots.ts";

@@ -2,6 +2,7 @@
 // brought back on the way.
 // Method: reopen a node whose records are only on disk, and start its jobs by hand.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { openTestNode, type TestNode } from "../node/testing/harness.ts";

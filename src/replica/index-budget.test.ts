@@ -2,6 +2,7 @@
 // overwrites and deletions.
 // Method: nodes whose index has 2,000 slots, and therefore room for 1,600 keys.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, onTestFinished, test, vi } from "vitest";
 import { TestCluster } from "../cluster/testing/nodes.ts";
 import { openTestNode, type TestNode, timedFlushes } from "../node/testing/harness.ts";

@@ -1,5 +1,6 @@
 // Goal: a single node finds corruption that no client reads, reports it, and removes what it can.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { AuditEvent } from "../audit/event.ts";
 import { eventsOf, movableClock, replicaOf } from "../backup/write/testing/rig.ts";

@@ -55,7 +55,7 @@ test("tally: a test that is skipped without a missing need fails the run", () =>
 });
 
 test("tally: the quick tier counts what it omits, and the full tier may omit no file", () => {
-  const counted = /^omitted: 1 tests and \d{3,} further test files.*\n1 passed, 0 failed, 0 skip/;
+  const counted = /^This .* adds \d{3,} files and 1 further tests.*\n1 passed, 0 failed, 0 skip/;
   expect(tally("quick", 0, passed, omitted)).toEqual([0, expect.stringMatching(counted)]);
   const named = "failed: test/keys/migration.test.ts did not run";
   expect(tally("all", 0, passed)).toEqual([1, expect.stringContaining(named)]);

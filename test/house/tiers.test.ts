@@ -1,7 +1,8 @@
 // Goal: the quick tier needs no other program, and the full tier skips only what the machine
 // cannot provide.
+import { dirname } from "node:path";
 import { expect, test } from "vitest";
-import { tagsFor } from "../support/needs.ts";
+import { isQuickFile, tagsFor } from "../support/needs.ts";
 import { sourceFiles } from "./sources.ts";
 
 /** The tags whose tests run, on a machine where the checks that match `lacking` fail. */
@@ -12,6 +13,19 @@ function running(tier: string, lacking: RegExp): string[] {
 
 test("tiers: the quick tier uses no other program, even if it is installed", () => {
   expect(running("quick", /^$/)).toEqual(["addon", "glibc"]);
+});
+
+test("tiers: the quick tier keeps a file of each folder, and all files of the core", () => {
+  const needsProgram = /^\/\/ @module-tag (?!slow|virtual-time|real-time)/m;
+  const isOfKeyService = /^src\/crypto\/kek\/\w+\//;
+  const files = sourceFiles("src", [".test.ts"]).filter(
+    ({ path, text }) => !needsProgram.test(text) && !isOfKeyService.test(path),
+  );
+  const folders = Map.groupBy(files, ({ path }) => dirname(path));
+  const lacking = [...folders].filter(([, all]) => !all.some(({ path }) => isQuickFile(path)));
+  expect(lacking.map(([folder]) => folder)).toEqual([]);
+  const core = files.filter(({ path }) => /^src\/(control|crypto|formats)\//.test(path));
+  expect(core.filter(({ path }) => !isQuickFile(path))).toEqual([]);
 });
 
 test("tiers: a failed installation fails the full tier", () => {

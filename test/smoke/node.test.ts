@@ -76,7 +76,7 @@ async function rotate(server: Server, journal: Journal): Promise<void> {
 
 for (const primitives of ["native", "node"])
   test(`smoke: a node is encrypted, killed, rotated and restored (${primitives} primitives)`, {
-    tags: primitives === "native" ? ["addon"] : [],
+    tags: primitives === "native" ? ["addon", "slow"] : [],
   }, async () => {
     if (primitives === "node") vi.stubEnv("STRONGROOM_NATIVE", "off");
     onTestFinished(() => void vi.unstubAllEnvs());

@@ -4,6 +4,7 @@
  * @module
  */
 import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { python } from "./python.ts";
 
@@ -124,6 +125,12 @@ const quickNeeds = ["addon", "glibc"];
 export const omittedTags = ["slow", ...Object.keys(needs)].filter(
   (tag) => !quickNeeds.includes(tag),
 );
+
+/** False if a `@module-tag` omits all tests of the file. @param path - From the root. */
+export function isQuickFile(path: string): boolean {
+  const tags = readFileSync(join(root, path), "utf8").matchAll(/^\/\/ @module-tag (\S+)/gm);
+  return ![...tags].some(([, tag]) => omittedTags.includes(tag));
+}
 
 function succeeds(command: string): boolean {
   return spawnSync(command, { shell: true, cwd: root, stdio: "ignore" }).status === 0;

@@ -1,6 +1,7 @@
 // Goal: verification reports added objects and missing groups, and added objects cannot hide
 // anything.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { recordName, recordNumberMax, timelinePrefix } from "../../formats/backup/names.ts";

@@ -2,6 +2,7 @@
 // running. Neither a copy nor the destination can stop a live database.
 // Method: whole nodes in two shared logs, each with its own connection to one object store.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, onTestFinished, test } from "vitest";
 import {
   closeAll,

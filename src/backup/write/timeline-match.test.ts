@@ -1,6 +1,7 @@
 // Goal: a timeline has one history. An outdated copy is rejected, a failover never is, and clones
 // diverge onto separate timelines.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { LogIndex } from "../../base/brand.ts";

@@ -1,5 +1,6 @@
 // Goal: the backup tracks KEK changes, and a proof is not clean while the backup holds the key.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import { systemDeps } from "../../crypto/kek/deps.ts";

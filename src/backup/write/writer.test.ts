@@ -3,6 +3,7 @@
 // Method: in-memory nodes write to a destination with injected faults, and `examine` reads the
 // result.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import { objectName, parseObjectName, recordName } from "../../formats/backup/names.ts";

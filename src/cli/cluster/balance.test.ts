@@ -1,6 +1,7 @@
 // Goal: a balance by bytes evens out skewed data with few ranges, moves no slot twice, shows its
 // plan before it moves anything, and can be interrupted and repeated.
 // Method: plans for given and random sizes, and the command against a model of the groups.
+// @module-tag slow
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { difference, formatSlots, parseSlots, slotCount, union } from "../../base/slots.ts";

@@ -1,6 +1,7 @@
 // Goal: each command sends exactly the request that its arguments describe, and prints formats that
 // other tools rely on. Irreversible changes need --yes. After a lost response, the request is
 // repeated with the same id.
+// @module-tag slow
 
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,5 +1,6 @@
 // Goal: a setting means the same on the command line, in the environment and in a file. Priorities
 // are correct, and an invalid setting is refused by name before anything is opened.
+// @module-tag slow
 import { expect, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
 import { environmentName } from "../../settings/spec.ts";

@@ -2,6 +2,7 @@
 // clients write and keys expire.
 // Method: three nodes in one process. The test changes one of them behind the log's back.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import type { TestNode } from "../../node/testing/harness.ts";

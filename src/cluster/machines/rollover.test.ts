@@ -1,6 +1,7 @@
 // Goal: wherever a replacement of the authority is interrupted, all machines can connect to each
 // other, and its repetition shuts out every earlier authority.
 // Method: the real steps and certificates on machines without processes, checked by TLS handshakes.
+// @module-tag slow
 import { X509Certificate } from "node:crypto";
 import { duplexPair } from "node:stream";
 import { connect, TLSSocket } from "node:tls";

@@ -2,6 +2,7 @@
 // are lost, and empty nodes do not replace the database with a new one.
 // Method: whole nodes on a shared log in memory. test/etcd/recovery.test.ts uses a real etcd.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, onTestFinished, test, vi } from "vitest";
 import { openPair } from "../../key-management/testing/group.ts";
 import { fresh, type TestNode } from "../../node/testing/harness.ts";

@@ -1,5 +1,6 @@
 // Goal: a move sees every change of a key, also those during the copy.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test } from "vitest";
 import { allSlots, parseSlots } from "../../base/slots.ts";
 import { openTestNode, type TestNode } from "../../node/testing/harness.ts";

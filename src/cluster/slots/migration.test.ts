@@ -4,6 +4,7 @@
 // leaderships and kills nodes, and requests between the groups are lost, answered in vain or
 // executed a second time much later. All of this follows a seeded sequence.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";

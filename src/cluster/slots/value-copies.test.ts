@@ -3,6 +3,7 @@
 // Method: two nodes with different keys. Random commands and evictions run between the parts, and
 // every part arrives twice.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { replicaOf } from "../../backup/write/testing/rig.ts";

@@ -3,6 +3,7 @@
 // Nobody can cut off, reorder or change the stream unnoticed.
 // Method: whole nodes with in-memory disks, and the encrypted stream itself.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";

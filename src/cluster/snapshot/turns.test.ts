@@ -1,6 +1,7 @@
 // Goal: whatever interrupts a copy, the next member keeps its store, and all of them heal.
 // Method: whole nodes. A disk fills up or a node dies after the receiver has deleted its store.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, onTestFinished, test, vi } from "vitest";
 import { eventsOf, replicaOf } from "../../backup/write/testing/rig.ts";
 import { StrongroomError } from "../../base/errors.ts";

@@ -2,6 +2,7 @@
 // exactly when they expire or on request, and an erasure succeeds only once the backup lists it.
 // Method: nodes with an in-memory destination, and clocks that the tests advance.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, test, vi } from "vitest";
 import {

@@ -2,6 +2,7 @@
 // certificate is issued while a node may still hold deleted data.
 // Method: complete nodes on in-memory disks, with clocks that the tests advance.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { replicaOf } from "../../backup/write/testing/rig.ts";

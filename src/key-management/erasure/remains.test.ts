@@ -1,6 +1,7 @@
 // Goal: a cluster names each KEK that opens erased data in etcd, for exactly as long as it uses it.
 // Method: whole nodes erase keys and change their KEKs.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, onTestFinished, test } from "vitest";
 import { closeAll, inStep, recover, TestCluster } from "../../cluster/testing/nodes.ts";
 import { convertDirectory } from "../../node/open.ts";

@@ -1,6 +1,7 @@
 // Goal: no step of an erasure reports success while deleted data may remain.
 // Method: call the steps directly, or let one part of a whole cycle fail.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test, vi } from "vitest";
 import { caughtUp } from "../../backup/write/testing/rig.ts";
 import { StrongroomError } from "../../base/errors.ts";

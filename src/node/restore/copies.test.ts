@@ -1,6 +1,7 @@
 // Goal: nothing that is done to a copy of a database changes the original or its backup.
 // Method: restores, snapshots and detached members run beside their original, with its settings.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, onTestFinished, test } from "vitest";
 import { listTimelines } from "../../backup/read/summary.ts";
 import { eventsOf } from "../../backup/write/testing/rig.ts";

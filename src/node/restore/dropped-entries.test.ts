@@ -1,5 +1,6 @@
 // Goal: no restore runs an entry that its database has dropped, wherever the target lies.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test } from "vitest";
 import { throwBug } from "../../platform/testing/bug.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";

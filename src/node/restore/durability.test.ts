@@ -1,6 +1,7 @@
 // Goal: after a power failure, the result of a restore or an export is complete, or recognizably
 // unfinished. Once the command has succeeded, it is complete.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import {

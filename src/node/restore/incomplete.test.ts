@@ -1,5 +1,6 @@
 // Goal: a restore that would lack acknowledged writes fails, unless the operator accepts that.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test } from "vitest";
 import { allSlots, parseSlots } from "../../base/slots.ts";
 import { OwnSide } from "../../cluster/slots/group-side.ts";

@@ -1,6 +1,7 @@
 // Goal: neither a recovery nor a clean stop silently leaves acknowledged writes behind.
 // Method: clusters in memory with a backup, which lose etcd and their newest node, or which stop.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, onTestFinished, test } from "vitest";
 import { recover, TestCluster } from "../../cluster/testing/nodes.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";

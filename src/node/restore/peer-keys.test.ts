@@ -1,6 +1,7 @@
 // Goal: a restored database has no peer key of its original, because that key is a login to it.
 // Method: the tests record every wrapped copy of these keys, and search the copy's files for them.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, onTestFinished, test, vi } from "vitest";
 import { keysOfBase } from "../../backup/read/history.ts";
 import { thisBuild } from "../../base/feature-level.ts";

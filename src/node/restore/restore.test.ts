@@ -1,6 +1,7 @@
 // Goal: a restore gives the wanted state or a clear refusal, and never a directory that is only
 // partly restored.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,5 +1,6 @@
 // Goal: all disks meet the contract of the port: the real one with and without the addon, and the
 // one in memory.
+// @module-tag slow
 
 import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,5 @@
 // Goal: a scratch disk behaves like any other, but its files are useless without its key.
+// @module-tag slow
 import { expect, test } from "vitest";
 import { systemRandom } from "../crypto/random.ts";
 import { MemoryDisk } from "../testing/memory-disk.ts";

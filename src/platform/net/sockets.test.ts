@@ -1,6 +1,7 @@
 // Goal: the addon's sockets neither lose nor mix up bytes, whatever the sizes. No argument from
 // JavaScript makes the addon access memory or descriptors that are not its own.
 // @module-tag addon
+// @module-tag slow
 
 import { closeSync, openSync } from "node:fs";
 import fc from "fast-check";

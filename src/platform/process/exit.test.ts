@@ -1,5 +1,6 @@
 // Goal: a file system call or a DNS lookup that hangs does not keep the process from exiting.
 // Method: the pool's only thread opens a pipe without a writer, and the lookup is queued behind it.
+// @module-tag slow
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

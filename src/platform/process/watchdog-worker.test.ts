@@ -1,5 +1,6 @@
 // Goal: the mark of a stuck entry is synced before the process ends, so it survives a reboot.
 // Method: a child process, in whose watchdog thread each sync prints the contents of the file.
+// @module-tag slow
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { expect, test } from "vitest";

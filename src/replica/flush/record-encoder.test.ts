@@ -1,6 +1,7 @@
 // Goal: the addon's bulk encoder leaves the same run and the same entries as encoding one by one.
 // Method: random sets of entries of every kind (deleted, in dropped databases, with long names,
 // with values in their own memory, changed during encoding), and a run without room.
+// @module-tag slow
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";

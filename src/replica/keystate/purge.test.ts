@@ -1,6 +1,7 @@
 // Goal: after a key is retired or a KEK removed, no file contains one of their wrapped copies in
 // any form. All other data is intact.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, test, vi } from "vitest";
 import { openKek } from "../../crypto/kek/open.ts";

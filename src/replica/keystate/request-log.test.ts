@@ -1,6 +1,7 @@
 // Goal: a request that changes only this node is done once per id, also after a kill at any moment.
 // An id belongs to one change. The number of remembered ids is bounded.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test } from "vitest";
 import { fresh, openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";

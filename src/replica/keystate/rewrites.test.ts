@@ -1,6 +1,7 @@
 // Goal: a rewrite leaves no data under its key. It can be paused, throttled and cancelled, and it
 // resumes by itself after a stop.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, test, vi } from "vitest";
 import { clearing } from "../../key-management/retirement.ts";

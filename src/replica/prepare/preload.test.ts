@@ -3,6 +3,7 @@
 // Method: random writes run on two keyspaces. One keeps everything in memory. The other loads the
 // needed records before each write, and has other corrupted records each time. Time passes between
 // the check of a write and its application.
+// @module-tag slow
 
 import { expect, test, vi } from "vitest";
 import { longStringCommands } from "../../../test/differential/generate/long-strings.ts";

@@ -2,6 +2,7 @@
 // and a night off never cause a refusal, and a correction ends it without an operator. While
 // writes are accepted, a lock ends on time, even if the system clock is set back.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test } from "vitest";
 import type { Clock } from "../../base/ports.ts";
 import { openTestNode } from "../../node/testing/harness.ts";

@@ -1,5 +1,6 @@
 // Goal: clients that wait for their replies share an entry, and other writes are not delayed.
 // Method: a model of the proposer with two entries in flight, in simulated time.
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import { CommitDelay } from "./commit-delay.ts";

@@ -1,6 +1,7 @@
 // Goal: one command can read a collection that is larger than memory, and a write that would change
 // too many pages is refused before it is proposed. Ordinary writes are not refused.
 // Method: collections of some hundred pages, with limits that are smaller than these.
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import { sized } from "../../platform/testing/sized.ts";

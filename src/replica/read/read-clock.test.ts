@@ -1,6 +1,7 @@
 // Goal: while a write waits for the log, no read reports a key as expired that the write then
 // renews, and none serves a key long after its deadline. Everything else stays readable.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, onTestFinished, test } from "vitest";
 import { closeAll, leaderOf, TestCluster } from "../../cluster/testing/nodes.ts";
 import type { TestNode } from "../../node/testing/harness.ts";

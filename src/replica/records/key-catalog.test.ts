@@ -2,6 +2,7 @@
 // give the same answers as from the store.
 // Method: count these calls on a node, then evict everything and ask again.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test, vi } from "vitest";
 import { openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { databasesOf } from "../../node/testing/page-audit.ts";

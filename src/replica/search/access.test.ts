@@ -1,6 +1,7 @@
 // Goal: search reveals nothing that a user may not read, nothing internal, and nothing deleted, and
 // it leaves no plaintext on the disk.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import { fresh } from "../../node/testing/harness.ts";

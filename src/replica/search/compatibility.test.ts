@@ -1,6 +1,7 @@
 // Goal: queries give Redis's answers where a plausible other answer would go unnoticed: for missing
 // and multiple values, escapes, loaded values, ties and pages.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test } from "vitest";
 import { float32, type Plain } from "./testing/client.ts";
 import { openSearchNode } from "./testing/rig.ts";

@@ -1,6 +1,7 @@
 // Goal: every copy of a database answers the same queries, whether it comes from a snapshot, a
 // backup or an export, and neither backups nor disks reveal documents, terms or definitions.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { LeaderSpread } from "../../cluster/spread-leaders.ts";

@@ -1,6 +1,7 @@
 // Goal: builds and queries read the disk without blocking the main thread, a repeated attempt
 // leaves no trace, and a corrupted record affects only its own document.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test } from "vitest";
 import { rotStore } from "../../node/testing/corruption.ts";
 import { MemoryPageCache } from "../../platform/testing/memory-page-cache.ts";

@@ -1,6 +1,7 @@
 // Goal: builds, backlogs, expensive queries and a lack of memory affect only their own index, and
 // never produce a partial answer.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test, vi } from "vitest";
 import { until } from "../../platform/testing/wait.ts";
 import { Budget } from "../../state/keyspace/budget.ts";

@@ -1,6 +1,7 @@
 // Goal: what a client has a node compile or index is refused before it is allocated, at every
 // feature level, and a node with a catalog that exceeds the limits still starts and serves.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, onTestFinished, test, vi } from "vitest";
 import { thisBuild } from "../../base/feature-level.ts";
 import { openTestNode } from "../../node/testing/harness.ts";

@@ -1,6 +1,7 @@
 // Goal: the query language and the options of FT.CREATE and FT.SEARCH behave as Redis documents
 // them, and an unsupported option is refused by name.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test } from "vitest";
 import { replicaOf } from "../../node/restore/testing/rig.ts";
 import { IndexCatalog } from "../../state/search/schema/catalog.ts";

@@ -2,6 +2,7 @@
 // type, although the index holds only one byte per dimension.
 // Method: vectors with duplicates, zeros and a large common offset, which change between queries.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test, vi } from "vitest";
 import { chooser } from "../../platform/testing/chooser.ts";
 import { runSeed, sized } from "../../platform/testing/sized.ts";

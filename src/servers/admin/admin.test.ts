@@ -1,5 +1,6 @@
 // Goal: clients receive the node's responses unchanged and its errors with their codes. The files
 // of a killed node mean "not running".
+// @module-tag slow
 
 import { cpSync, mkdirSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";

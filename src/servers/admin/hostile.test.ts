@@ -1,5 +1,6 @@
 // Goal: clients without credentials use little memory, for seconds only, and do not block other
 // clients.
+// @module-tag slow
 
 import { once } from "node:events";
 import { type ClientHttp2Session, connect as connectHttp2, constants } from "node:http2";

@@ -1,6 +1,7 @@
 // Goal: a change happens once for its request id, however often it is requested. The client waits
 // for a limited time and then learns what is known. Preconditions are checked before anything is
 // proposed.
+// @module-tag slow
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,5 +1,6 @@
 // Goal: one port serves gRPC, gRPC-Web and Connect over HTTP/1.1 and HTTP/2, and JSON for curl,
 // with the same responses and errors.
+// @module-tag slow
 import { execFile } from "node:child_process";
 import { connect as connectHttp2 } from "node:http2";
 import { connect as connectTcp } from "node:net";

@@ -1,5 +1,6 @@
 // Goal: a measurement counts every key once, in its slot, whether it is in memory or only on disk.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test } from "vitest";
 import { slotCount } from "../../base/slots.ts";
 import { openTestNode } from "../../node/testing/harness.ts";

@@ -1,5 +1,6 @@
 // Goal: with TLS, a client certificate from the CA replaces the token, and no other certificate
 // does. The token is only sent to the right server.
+// @module-tag slow
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { request } from "node:https";

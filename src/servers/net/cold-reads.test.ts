@@ -3,6 +3,7 @@
 // Method: a real node on a memory disk with an empty page cache, which counts the reads that block.
 // A second node, which never meets the disk, gives the expected replies.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, onTestFinished, test } from "vitest";
 import { noAudit } from "../../audit/event.ts";
 import { TestCluster } from "../../cluster/testing/nodes.ts";

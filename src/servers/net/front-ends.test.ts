@@ -1,6 +1,7 @@
 // Goal: several front ends share one replica, and each of them gets its events.
 // Method: two Redis servers without sockets, the library's client and `call` on a real node.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, onTestFinished, test } from "vitest";
 import { noAudit } from "../../audit/event.ts";

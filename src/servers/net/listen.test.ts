@@ -1,5 +1,6 @@
 // Goal: the server listens on the configured addresses with safe permissions, or reports why it
 // cannot.
+// @module-tag slow
 import { spawnSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";

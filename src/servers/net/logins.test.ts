@@ -3,6 +3,7 @@
 // Method: whole nodes with a Redis server each, but without sockets. The clients use commands that
 // a follower runs itself, because no leader checks those.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, onTestFinished, test, vi } from "vitest";
 import { eventsOf, replicaOf } from "../../backup/write/testing/rig.ts";
 import { StrongroomError } from "../../base/errors.ts";

@@ -2,6 +2,7 @@
 // work over real sockets, and no client can fill the memory.
 // Method: the AWS SDK signs, and the test changes what it has signed. Others are by hand.
 // @module-tag real-time
+// @module-tag slow
 
 import { once } from "node:events";
 import { Agent, request as httpRequest, Server } from "node:http";

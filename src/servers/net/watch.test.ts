@@ -1,6 +1,7 @@
 // Goal: EXEC fails exactly if a watched key has changed, even by a write that is still pending.
 // Method: connections in memory to a real node. Commands of one tick share a log entry.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, onTestFinished, test } from "vitest";
 import { thisBuild } from "../../base/feature-level.ts";
 import { replicaOf } from "../../node/restore/testing/rig.ts";

@@ -1,3 +1,4 @@
+// @module-tag slow
 /**
  * Two nodes over real sockets.
  * @module

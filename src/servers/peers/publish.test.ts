@@ -1,4 +1,5 @@
 // Goal: the messages of another node reach every subscriber in order, however fast they arrive.
+// @module-tag slow
 import { expect, test, vi } from "vitest";
 import { FakeServer } from "../redis/testing/fake.ts";
 import type { PeerLink } from "./link.ts";

@@ -1,5 +1,6 @@
 // Goal: with `cluster-enabled no`, every node answers the probes of clients as a standalone master
 // does, while Sentinel clients and operators still find the leader.
+// @module-tag slow
 import { expect, test } from "vitest";
 import { RelayPair } from "../peers/testing/relay-pair.ts";
 import { FakeServer } from "./testing/fake.ts";

@@ -2,6 +2,7 @@
 // reply ever corrupts it.
 // Method: a Redis server on a node in memory, with connections whose sockets the test controls.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { AuditEvent } from "../../audit/event.ts";
 import { openTestNode } from "../../node/testing/harness.ts";

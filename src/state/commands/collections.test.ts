@@ -2,6 +2,7 @@
 // pages are resident, and leave no page behind.
 // Method: random calls on Maps and arrays, on a fully resident keyspace and on one that flushes and
 // evicts everything at random. Collections grow beyond their compact encodings and disappear.
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import { Choices } from "../../../test/differential/random.ts";

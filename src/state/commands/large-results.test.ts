@@ -2,6 +2,7 @@
 // plain model, even for long members, equal scores and common prefixes.
 // Method: the real keyspace compared with sorted arrays. The new keys are read in both of their
 // orders.
+// @module-tag slow
 import { expect, test } from "vitest";
 import { RespWriter } from "../../resp/writer.ts";
 import { randomNumbers } from "../keyspace/pages/testing/fixture.ts";

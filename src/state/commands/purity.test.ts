@@ -1,6 +1,7 @@
 // Goal: the assumptions of the state machine hold: an error changes nothing, a read changes
 // nothing, and a write never uses node-local information.
 // Method: random commands on a keyspace that counts changes and can refuse access to its directory.
+// @module-tag slow
 import { expect, test } from "vitest";
 import { randomCommand } from "../../../test/differential/generator.ts";
 import { Choices } from "../../../test/differential/random.ts";

@@ -1,5 +1,6 @@
 // Goal: the parser accepts exactly the valid JSON texts, and keeps their meaning and their numbers.
 // Method: compare with JSON.parse on random texts and their mutations, and pin the special cases.
+// @module-tag slow
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { sized } from "../../platform/testing/sized.ts";

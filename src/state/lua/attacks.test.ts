@@ -1,5 +1,6 @@
 // Goal: no script can leave the sandbox, run forever, use unlimited memory or stop the process.
 // Each of them ends with an error, and the next script runs normally.
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import { sized } from "../../platform/testing/sized.ts";

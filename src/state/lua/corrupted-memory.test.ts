@@ -1,6 +1,7 @@
 // Goal: a script that controls the interpreter's memory learns nothing about earlier scripts, and
 // cannot make the host throw, which would halt the node.
 // Method: no such bug is known, so a command corrupts the memory on the script's behalf.
+// @module-tag slow
 import { expect, test } from "vitest";
 import { heapEnd } from "./image.ts";
 import type { LuaInstance } from "./instance.ts";

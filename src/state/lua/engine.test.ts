@@ -2,6 +2,7 @@
 // whatever ran before it.
 // Method: `testdata/replies.json` contains scripts with the replies of redis-server for one key "k"
 // and one argument "a". It was recorded with SCRIPT FLUSH before each script.
+// @module-tag slow
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { Runner } from "./testing/runner.ts";

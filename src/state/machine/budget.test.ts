@@ -1,5 +1,6 @@
 // Goal: no request works beyond its budget, and a command that the budget stops has no effect.
 // Method: commands whose work is not linear in their arguments, with a budget that is too small.
+// @module-tag slow
 import { expect, test } from "vitest";
 import { sealPayload } from "../commands/rdb/payload.ts";
 import { encodeLength, encodeString } from "../commands/rdb/strings.ts";

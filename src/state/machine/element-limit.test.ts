@@ -1,5 +1,6 @@
 // Goal: no command overflows the element count of a collection, and a full one can be drained.
 // Method: a page in the middle of a real tree claims billions of elements, which nothing reads.
+// @module-tag slow
 
 import { describe, expect, test } from "vitest";
 import { nativeEntries } from "../../platform/native/entries.ts";

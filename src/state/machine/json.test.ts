@@ -2,6 +2,7 @@
 // half a change behind.
 // Method: run random commands on a machine that keeps everything in memory and on one that evicts
 // and flushes all the time, and send commands whose work is a product of a path and a document.
+// @module-tag slow
 import { expect, test } from "vitest";
 import { chooser } from "../../platform/testing/chooser.ts";
 import { sized } from "../../platform/testing/sized.ts";

@@ -1,6 +1,7 @@
 // Goal: commands that handle large values in bulk give the same results as element by element, and
 // their work does not grow with data that they leave alone.
 // Method: a state machine with real pages. Work is measured in budget units, never in time.
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import { RespWriter } from "../../resp/writer.ts";

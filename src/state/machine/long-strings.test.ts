@@ -1,6 +1,7 @@
 // Goal: a command on a long string costs only the part that it uses, and replicas agree on it.
 // Method: count the records that commands load and change. Random commands run on a machine that
 // keeps everything in memory, and on one that evicts and flushes all the time.
+// @module-tag slow
 import { expect, test, vi } from "vitest";
 import { longStringCommands } from "../../../test/differential/generate/long-strings.ts";
 import { Words } from "../../../test/differential/generate/words.ts";

@@ -1,6 +1,7 @@
 // Goal: every opcode works as documented in docs/formats/log-entry.md. An entry that a correct log
 // cannot contain is an error, and does not advance the applied index. Time never goes back.
 // Method: entries from the real encoder, with the real commands, and a short history per test.
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import { AssertionError } from "../../base/assert.ts";

@@ -1,5 +1,6 @@
 // Goal: a script takes one place in the log. Its commands have the effects that they have alone:
 // on waiting clients, on WATCH and on the limits of an entry. A failed script keeps its changes.
+// @module-tag slow
 import { expect, test } from "vitest";
 import { command, Rig } from "./testing/rig.ts";
 

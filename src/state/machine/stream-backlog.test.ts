@@ -2,6 +2,7 @@
 // result.
 // Method: work is measured in budget units. Feature level 1, which examines every entry, is the
 // reference for the results.
+// @module-tag slow
 
 import fc from "fast-check";
 import { expect, test } from "vitest";

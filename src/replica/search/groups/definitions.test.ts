@@ -1,6 +1,7 @@
 // Goal: all groups of a cluster end up with the same index definitions, whichever node a change is
 // sent to and whichever group fails meanwhile, and each group applies its own rules for the user.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test, vi } from "vitest";
 import { StrongroomError } from "../../../base/errors.ts";
 import { replicaOf } from "../../../node/restore/testing/rig.ts";

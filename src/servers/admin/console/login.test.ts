@@ -1,5 +1,6 @@
 // Goal: only the console's own page can use a session, and only within the rights of its login.
 // Method: send the requests of a browser, and those of an attacker, to a real port.
+// @module-tag slow
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { AuditEvent } from "../../../audit/event.ts";

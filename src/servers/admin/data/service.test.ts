@@ -1,6 +1,7 @@
 // Goal: the data service applies the ACL rules, and shows an operator no data.
 // Method: its handlers on a real node in memory. test/console has a real port and a cluster.
 // @module-tag virtual-time
+// @module-tag slow
 import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { createContextValues, type HandlerContext } from "@connectrpc/connect";
 import { expect, onTestFinished, test } from "vitest";

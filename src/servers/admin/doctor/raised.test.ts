@@ -3,6 +3,7 @@
 // Method: raise each alarm in a real node. A cause is either a job that really fails, or a change
 // to the node's facts. `metrics/alerts.test.ts` continues from the metric to the alerts.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, onTestFinished, test } from "vitest";
 import { movableClock, replicaOf } from "../../../backup/write/testing/rig.ts";
 import { type AlarmEvent, alarmEvents, alarmTable } from "../../../base/alarm.ts";

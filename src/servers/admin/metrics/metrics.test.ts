@@ -1,5 +1,6 @@
 // Goal: the metrics are valid for Prometheus, include every metric that the alerts and the
 // dashboard use, and contain no user data. KEKs are only checked in the background.
+// @module-tag slow
 
 import { readFileSync } from "node:fs";
 import { afterEach, beforeEach, expect, test } from "vitest";

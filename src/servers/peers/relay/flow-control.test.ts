@@ -1,5 +1,6 @@
 // Goal: a follower reports every byte that it receives, so the leader's window never shrinks.
 // Commands that wait for a busy leader count towards the memory of clients on both nodes.
+// @module-tag slow
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { until } from "../../../platform/testing/wait.ts";

@@ -1,6 +1,7 @@
 // Goal: whenever a handover begins, and whichever node learns of its end first, a client gets the
 // same replies as from a single node.
 // @module-tag virtual-time
+// @module-tag slow
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { sized } from "../../../platform/testing/sized.ts";

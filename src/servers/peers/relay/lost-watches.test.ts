@@ -1,5 +1,6 @@
 // Goal: after a change of leader, a watched transaction gets an error. It never runs without its
 // watches, and its connection is closed only if it may have run.
+// @module-tag slow
 import { expect, test } from "vitest";
 import { RelayPair } from "../testing/relay-pair.ts";
 

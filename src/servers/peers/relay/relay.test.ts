@@ -1,5 +1,6 @@
 // Goal: a client notices no difference between a leader and a node that relays its commands. After
 // a change of the leader it gets no wrong reply, and no write is sent twice.
+// @module-tag slow
 
 import fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";

@@ -1,6 +1,7 @@
 // Goal: replies keep the order of the requests, and each read sees the state right after the write
 // before it, whatever is pending. A client that does not read, or sends too much, uses bounded
 // memory.
+// @module-tag slow
 
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";

@@ -1,5 +1,6 @@
 // Goal, confidentiality: passwords that clients send never appear in SLOWLOG or MONITOR.
 // Method: commands with words that contain "secret". The other words must be shown.
+// @module-tag slow
 import { expect, test } from "vitest";
 import { FakeServer } from "../testing/fake.ts";
 

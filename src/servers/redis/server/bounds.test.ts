@@ -1,5 +1,6 @@
 // Goal: no server command takes unbounded time or memory, and a client that is refused or
 // disconnected for that does not harm the others.
+// @module-tag slow
 import { expect, test, vi } from "vitest";
 import { longNamesMax, shortNameBytesMax } from "../../../base/long-names.ts";
 import { PrefixIndex } from "../prefix-index.ts";

@@ -1,5 +1,6 @@
 // Goal: the index finds every pattern that matches a channel, and few others.
 // Method: compare it with the matches of all patterns, for random patterns and channels.
+// @module-tag slow
 import { expect, test } from "vitest";
 import { chooser } from "../../../platform/testing/chooser.ts";
 import { globMatches } from "../../../state/commands/glob.ts";

@@ -1,6 +1,7 @@
 // Goal: messages behave as the Amazon SQS API Reference says.
 // Method: requests to a node in memory, whose clock the test puts forward.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { createHash } from "node:crypto";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";

@@ -2,6 +2,7 @@
 // halt the node. The dry run must load them all, whatever the writes in flight remove.
 // Method: propose many commands at once on an evicted queue, and count the reads of the store.
 // @module-tag virtual-time
+// @module-tag slow
 import { expect, test } from "vitest";
 import { replicaOf } from "../../../backup/write/testing/rig.ts";
 import { call } from "../../../replica/api/call.ts";

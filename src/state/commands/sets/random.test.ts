@@ -1,5 +1,6 @@
 // Goal: SPOP and SRANDMEMBER return members of the set, different ones where they must be, and SPOP
 // removes exactly those. Every member is chosen about equally often.
+// @module-tag slow
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Value, ValueReply } from "../../../resp/values.ts";

@@ -1,5 +1,6 @@
 // Goal: the compact encodings keep the order that Redis shows, and a conversion keeps all elements.
 // Method: compare with plain Maps before and after the conversion, also above 64 KiB.
+// @module-tag slow
 import { expect, test } from "vitest";
 import { toHashOrder, toScoreTrees } from "./convert.ts";
 import { hashSecret } from "./hash.ts";

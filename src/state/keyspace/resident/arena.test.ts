@@ -1,6 +1,7 @@
 // Goal: allocations never overlap, every byte is accounted for, and sparse slabs can be emptied
 // without losing data.
 // Method: random allocations, each filled with its own byte, compared with a list.
+// @module-tag slow
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { AssertionError } from "../../../base/assert.ts";

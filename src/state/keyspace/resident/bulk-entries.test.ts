@@ -1,5 +1,6 @@
 // Goal: a bulk operation leaves the same state as single operations, and accesses no memory outside
 // the given buffers.
+// @module-tag slow
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";

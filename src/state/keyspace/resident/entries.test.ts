@@ -2,6 +2,7 @@
 // Keys, values and fields survive growth, resizing and compaction.
 // Method: random operations compared with a Map, with hashes that all collide, collide in groups,
 // or wrap around the end of a shard.
+// @module-tag slow
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { AssertionError } from "../../../base/assert.ts";

@@ -1,5 +1,6 @@
 // Goal: a command does no work for the waiters, groups and consumers that it does not serve.
 // Method: compare its units of work with few and with many of them.
+// @module-tag slow
 import { expect, test, vi } from "vitest";
 import { ByteWriter } from "../../../base/bytes.ts";
 import { endWaitCode } from "../../../formats/codec/batch.ts";

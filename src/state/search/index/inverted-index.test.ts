@@ -1,6 +1,7 @@
 // Goal: after any additions and removals, the index holds exactly the postings of its documents,
 // and removed documents leave nothing behind.
 // Method: compare with a Map. The sizes make lists cross every size class in both directions.
+// @module-tag slow
 import { expect, test } from "vitest";
 import { chooser } from "../../../platform/testing/chooser.ts";
 import { runSeed } from "../../../platform/testing/sized.ts";

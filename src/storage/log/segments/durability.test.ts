@@ -1,5 +1,6 @@
 // Goal: the log needs every one of its syncs, and stops when one fails.
 // Method: short scripts with a power cut after each operation. crash.test.ts samples long ones.
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import type { LogIndex } from "../../../base/brand.ts";

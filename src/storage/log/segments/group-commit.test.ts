@@ -1,5 +1,6 @@
 // Goal: batches are shared and limited in size, and are written without a copy where possible. The
 // log recovers from a full disk; any other write error is fatal.
+// @module-tag slow
 import { expect, test, vi } from "vitest";
 import type { LogIndex } from "../../../base/brand.ts";
 import type { DiskFile, OpenOptions } from "../../../base/ports.ts";

@@ -1,5 +1,6 @@
 // Goal: the index takes no more memory at a start than while serving, and gives memory back.
 // Method: a store with 40,000 keys, half of them in two versions, and a spy on its shards.
+// @module-tag slow
 
 import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { loadPrimitives } from "../../../platform/crypto/primitives.ts";

@@ -1,4 +1,5 @@
 // Goal: the segment store upholds its guarantees about keys, space, full disks and compaction.
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import { loadPrimitives } from "../../../platform/crypto/primitives.ts";

@@ -1,5 +1,6 @@
 // Goal: the segment store passes the shared store suite: on a real and an in-memory disk, with and
 // without the addon, encrypted and unencrypted.
+// @module-tag slow
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -2,6 +2,7 @@
 // stops, and no data is lost.
 // Method: reads and opens of one segment fail as with a bad sector, or with too few descriptors or
 // too little memory.
+// @module-tag slow
 import { expect, test, vi } from "vitest";
 import { loadPrimitives } from "../../../platform/crypto/primitives.ts";
 import { MemoryDisk } from "../../../platform/testing/memory-disk.ts";

@@ -1,5 +1,6 @@
 // Goal: a run that is sealed and written while it is being filled is durable as a whole or not at
 // all, whatever the disk does. No other change of segments runs in between.
+// @module-tag slow
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../../../../platform/testing/memory-disk.ts";
 import { advanced, commitAt, putText, readText, removeText } from "../../suite.ts";

@@ -1,6 +1,7 @@
 // Goal: the radix sort orders keys like a comparison sort, and copies by words equal copies by
 // bytes.
 // Method: random keys, many of which are equal or share their upper or lower half.
+// @module-tag slow
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { copyWords, ranksOf, viewOf } from "./bytes.ts";

@@ -1,5 +1,6 @@
 // Goal: hints of segments with many records are identical, whether they come from writing the
 // segment, from reading it at startup or from a compaction.
+// @module-tag slow
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../../../../platform/testing/memory-disk.ts";
 import { commitAt, putText, readText } from "../../suite.ts";

@@ -1,4 +1,5 @@
 // Goal: a segment header, a hint or a manifest is accepted only unchanged, and in its own place.
+// @module-tag slow
 import { expect, test } from "vitest";
 import { checkZeroing } from "../../../../platform/testing/zeroing.ts";
 import { TestKeys } from "../../testing/keys.ts";

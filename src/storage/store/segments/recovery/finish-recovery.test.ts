@@ -1,5 +1,6 @@
 // Goal: before the store writes new data, the data of the previous process is durable, even if its
 // last sync failed.
+// @module-tag slow
 
 import { expect, test } from "vitest";
 import { checkDurability } from "../../../../platform/testing/durability.ts";

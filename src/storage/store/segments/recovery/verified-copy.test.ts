@@ -1,5 +1,6 @@
 // Goal: a copy of a segment is either identical to what was written, or it fails before its end.
 // @module-tag virtual-time
+// @module-tag slow
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { replicaOf } from "../../../../backup/write/testing/rig.ts";

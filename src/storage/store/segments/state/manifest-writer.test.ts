@@ -1,5 +1,6 @@
 // Goal: the manifest lists no file before that is durable, and no file is deleted before a durable
 // manifest has given it up.
+// @module-tag slow
 import { expect, test } from "vitest";
 import { checkDurability, checkPowerCuts } from "../../../../platform/testing/durability.ts";
 import { MemoryDisk } from "../../../../platform/testing/memory-disk.ts";
