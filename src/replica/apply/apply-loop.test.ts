@@ -159,8 +159,8 @@ function member(shared: SharedLog, isShared = false) {
     proposer,
     machine,
     hash: () => rig.hash(),
-    write(value: string): void {
-      proposer.write(client, set.code, 0, Args.of("k", value));
+    write(value: string, writer: Client = client): void {
+      proposer.write(writer, set.code, 0, Args.of("k", value));
       for (const run of turns.splice(0)) run();
     },
     answered: () => [reply.take().toString("latin1"), completed],
@@ -219,4 +219,61 @@ test("apply: a halted node takes no more entries of other nodes", async () => {
   halted.applier.halt(new StrongroomError("STORE_WRITE_FAILED"));
   await expect(halted.applier.follow()).rejects.toMatchObject({ code: "STORE_WRITE_FAILED" });
   expect(halted.machine.appliedIndex).toBe(1);
+});
+
+/** A leader that has sent two batches, and has a third one waiting. Each has its own client. */
+function withThreeBatches(log: SharedLog) {
+  const leader = member(log, true);
+  const clients = ["a", "b", "c"].map((value) => {
+    const client = {
+      ...leader.client,
+      reply: new RespWriter(),
+      abandon: () => {
+        client.closed = true;
+      },
+    };
+    leader.write(value, client);
+    return client;
+  });
+  expect([log.pending.length, leader.proposer.blocker]).toEqual([2, "entries-in-flight"]);
+  const outcomes = (): string[] =>
+    clients.map(({ closed, reply }) => (closed ? "closed" : reply.take().toString("latin1")));
+  return { ...leader, outcomes };
+}
+
+const refusal = (code: string) =>
+  expect.stringMatching(`^-CLUSTERDOWN \\[${code}\\].*not executed`);
+
+test("apply: a full disk fails the sent batches, and the next batch takes their place", () => {
+  const log = new SharedLog();
+  const { proposer, outcomes } = withThreeBatches(log);
+  const full = new StrongroomError("LOG_DISK_FULL");
+  log.entries.length = 1;
+  log.pending.shift()?.(full, 0 as LogIndex);
+  expect([log.last, proposer.blocker]).toEqual([1, "recovering"]);
+  log.pending.shift()?.(full, 0 as LogIndex);
+  log.pending.shift()?.(null, log.last);
+  expect(outcomes()).toEqual([`-ERR ${full.message}\r\n`, `-ERR ${full.message}\r\n`, "+OK\r\n"]);
+});
+
+test("apply: a deposed leader answers each batch according to the log, in order", async () => {
+  const log = new SharedLog();
+  const { proposer, applier, outcomes } = withThreeBatches(log);
+  const notLeader = new StrongroomError("NODE_NOT_LEADER");
+  proposer.refuse(notLeader);
+  expect(outcomes()).toEqual(["", "", ""]);
+  // Only the first batch has reached the log, and another leader has continued after it.
+  log.entries.pop();
+  const next = member(log, true);
+  await next.applier.follow();
+  next.proposer.restart();
+  next.write("other");
+  await applier.follow();
+  expect(outcomes()).toEqual(["+OK\r\n", refusal("NODE_NOT_LEADER"), refusal("NODE_NOT_LEADER")]);
+});
+
+test("apply: a silent log closes the clients of sent batches, and refuses the others", () => {
+  const { proposer, outcomes } = withThreeBatches(new SharedLog());
+  proposer.abandon(new StrongroomError("CLUSTER_NO_LEADER"));
+  expect(outcomes()).toEqual(["closed", "closed", refusal("CLUSTER_NO_LEADER")]);
 });

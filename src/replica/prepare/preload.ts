@@ -299,7 +299,7 @@ export class WritePreloader {
     );
   }
 
-  /** Like `trySkip`, for a transaction that would be light even if each key had the largest value. */
+  /** Like `trySkip`, for a transaction that is light even if each key has the largest value. */
   private trySkipAll(writes: readonly Write[], bytes: number): boolean {
     const { limits, pending } = this;
     const { holdsAll } = this.keys;

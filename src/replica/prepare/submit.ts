@@ -24,7 +24,8 @@
  * - Only step 4 adds a command to a batch, so a request that waits or is refused is never applied.
  * - With a `DiskWait`, step 3 stops at the first record that is not in the page cache, and worker
  *   threads fetch it. Without one, or if fetching has not helped, it reads on the main thread. If a
- *   needed record is corrupted, the reply is `ERR [NODE_RECORD_NEEDED] …`, and the node continues.
+ *   needed record is corrupted, the reply is `ERR [NODE_RECORD_NEEDED] …`, and if the disk cannot
+ *   read it, `ERR [STORE_READ_FAILED] …`. The node continues in both cases.
  *
  * `fast-requests.ts` performs the same steps for many short writes at once.
  * @module

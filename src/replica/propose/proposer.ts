@@ -1,7 +1,7 @@
 /**
- * Collects writes into batches, seals each batch as one entry, and appends it to the log. Every
- * entry of this node passes through here. At most two entries are on their way at a time, so that
- * one is written while the next is sealed, and a third batch fills up behind them.
+ * Collects writes into batches, seals each batch as one entry, and appends it to the log. At most
+ * two entries are on their way at a time, so that one is written while the next is sealed, and a
+ * third batch fills up behind them.
  *
  * Each batch has a phase, whose transitions `pending-batch.ts` asserts:
  *
@@ -38,9 +38,9 @@
  * The append of A fails. The log then fails B too, and the clients of A and B get its error.
  * - With LOG_DISK_FULL, neither was written. C is then sent with the sequence number that A had,
  *   and has its own outcome.
- * - With LOG_WRITE_FAILED, the group halts, and C and all later writes get the same error. This is
- *   the only error after which a write may still take effect: the next start may find A or B in the
- *   log, as the error's text says. Only a single node's log reports it.
+ * - With LOG_WRITE_FAILED, the group halts, and C and all later writes get the same error. Unlike
+ *   other errors of an append, it leaves the outcome unknown, as its text says: the next start may
+ *   find A or B in the log, and apply them. Only a single node's log reports it.
  *
  * The node loses its leadership. The log never completes the appends of A and B, and `refuse` is
  * called with NODE_NOT_LEADER. New writes are refused at admission, but C waits (invariant 1). The
@@ -53,8 +53,8 @@
  *   dropped with CLUSTER_NO_LEADER if that is safe (`takeUnsent`), and otherwise its connections
  *   are closed too.
  * - All this applies to this node's own clients. A connection that another node relays is closed as
- *   soon as the leadership is lost, so its pending writes get no reply. So is that of a blocked
- *   client (`servers/redis/server/leadership.ts`).
+ *   soon as the leadership is lost, so its pending writes get no reply. The connection of a blocked
+ *   client is closed too (`servers/redis/server/leadership.ts`).
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -595,7 +595,7 @@ export class Proposer {
     this.pump();
   }
 
-  /** Moves the first control entry ahead of the waiting batches. @returns false if there is none. */
+  /** Moves the first control entry ahead of the waiting batches. @returns true if it did. */
   private preferControl(): boolean {
     const at = this.queue.findIndex(({ control }) => control !== null);
     if (at > 0) this.queue.unshift(...this.queue.splice(at, 1));

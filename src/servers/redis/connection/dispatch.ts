@@ -489,7 +489,7 @@ export class Dispatcher {
     }
     const writes = entry.name === "exec" && client.session.transaction?.writes === true;
     if (writes && !this.requestTurn(entry, args)) return;
-    // INFO and CONFIG RESETSTAT see the statistics, so a server command is counted before it runs.
+    // INFO in a transaction sees its EXEC, so a server command is counted before it runs.
     // The leader counts the MULTI of a relayed transaction.
     if (!begins || !this.server.relays) entry.stats.calls++;
     if (begins) this.acknowledge((reply) => this.server.run(client, entry, args, reply));
