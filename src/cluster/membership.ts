@@ -1,6 +1,42 @@
 /**
- * A node's membership in a cluster. The node follows or leads, registers its store through the
- * leader, and keeps the shared keyring document up to date.
+ * A node's membership in its group, for the lifetime of one replica. It starts following the log,
+ * decides when the node is fit to lead, limits how long clients wait for a silent log, and adds a
+ * member's background jobs. `leadership.ts` switches between following and leading.
+ *
+ * `join` returns once the node has applied the entries that the log had at the start and has
+ * registered its store, or has become the leader. From then on, the front ends see these states:
+ *
+ * | State                  | Predicate       | New commands of clients                      |
+ * |------------------------|-----------------|----------------------------------------------|
+ * | leader                 | `leads`         | run on this node                             |
+ * | leader, log is silent  | `isStalled`     | wait for a leader, as they do on a follower  |
+ * | leader, handing over   | `isHandingOver` | wait for the next leader                     |
+ * | follower               | none of these   | are relayed to the leader                    |
+ *
+ * A leader is stalled shortly after its lease has expired, or once a write has waited too long
+ * (`cutOff`). Only the latter also makes `leads` false.
+ *
+ * Invariants:
+ *
+ * 1. A write whose outcome is unknown never gets an error, because its client would send it again.
+ *    If the log stays silent, the connection is closed instead.
+ * 2. The front ends learn of a stall before any client gets an error because of it, since that
+ *    client continues with its next command at once.
+ * 3. A node that is a poor choice, because it lacks a KEK, refuses writes, or has a corrupted
+ *    store, for example, defers to the others in an election.
+ * 4. A halted leader resigns, and so does one that has waited for a KEK or disk space for five
+ *    seconds. One that merely refuses writes resigns only if another node would accept them,
+ *    because a change of leader would otherwise gain nothing.
+ * 5. A node whose data the log no longer continues stops following, and reopens its replica.
+ *
+ * Example: the leader loses its connection to etcd while a write is in flight. Its lease expires,
+ * so `checkLog` reports it as stalled, and new commands wait. Another node may take over in the
+ * meantime, and may or may not find the write in the log. After 1.5 failure timeouts without an
+ * answer, `checkLog` closes the connection of that write's client. Writes that were not appended
+ * yet get CLUSTERDOWN, because they are certain not to be executed. When etcd responds again, the
+ * node learns from the log whether it still leads, and applies the write if it is there.
+ *
+ * See docs/decisions/0092-cluster-node.md.
  * @module
  */
 

@@ -1,8 +1,44 @@
 /**
- * Applies control entries, without I/O. It checks an entry against the state, changes the state,
- * and returns the effects that must be durable before the entry counts as applied. An entry that
- * halts changes nothing. The checks run in this order: authentic, well-formed, next in its session,
- * allowed. An attacker who can only write to the log therefore cannot advance a session.
+ * Applies control entries: the bootstrap, writer registrations and changes to the keyring. It
+ * checks an entry against the state, changes the state, and returns the effects that must be
+ * durable before the entry counts as applied. It performs no I/O, so every replica reaches the same
+ * result. `replica/apply/control-executor.ts` carries out the effects.
+ *
+ * An entry passes these checks in order, and the first one that fails decides its outcome:
+ *
+ * | Check                     | Otherwise | What the entry then changes                |
+ * |---------------------------|-----------|--------------------------------------------|
+ * | its HMAC is valid         | `halt`    | nothing, and the applied index stays       |
+ * | it can be decoded         | `halt`    | nothing, and the applied index stays       |
+ * | it is next in its session | `noop`    | neither the keyring nor the session        |
+ * | its request id is new     | `noop`    | its session's sequence number              |
+ * | the keyring allows it     | `refused` | the same, and its proposer gets the error  |
+ *
+ * An entry that passes all checks is `accepted`, unless the keyring already has its change. A
+ * feature level that this version does not support halts too. Before the bootstrap there is no key
+ * for an HMAC, so the only other entries that can be accepted are the plaintext index key and
+ * registrations of plaintext sessions.
+ *
+ * Invariants:
+ *
+ * 1. Authentication comes first. Someone who can only write to the log could otherwise retire a key
+ *    or advance a session. Control entries are not encrypted, because a node must read them before
+ *    it has the keys, so they contain no secrets other than the index key of an unencrypted
+ *    database.
+ * 2. An entry that halts has changed nothing, so it can be applied again after a restart, or
+ *    skipped.
+ * 3. A request takes effect once, on whichever node it is repeated, because its id is in the
+ *    replicated history. That holds for the last 4,096 events. An older request is treated as new.
+ * 4. A registration's verdict on dropped entries is recorded even if the registration itself fails,
+ *    because its proposer has already acted on it.
+ *
+ * Example: an operator retires a key, loses the connection before the reply, and sends the request
+ * again. If that becomes a second entry, it is authentic and next in its session, so the session
+ * advances. Its request id is in the history, so the outcome is a `noop` that names the first
+ * entry, and the operator gets no error. Had an attacker forged the second entry, its HMAC would be
+ * invalid, and every node would halt at it with LOG_ENTRY_FORGED.
+ *
+ * See docs/decisions/0014-authenticated-control.md and docs/decisions/0038-requests-and-history.md.
  * @module
  */
 

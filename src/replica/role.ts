@@ -1,6 +1,38 @@
 /**
- * Changes the role of a replica. Each method makes one checked transition of
- * `api/replica-state.ts`, and tells the proposer to refuse, hold or propose writes accordingly.
+ * Changes the role of a replica. `api/replica-state.ts` defines the allowed transitions, and each
+ * method here makes one of them together with its effect on the proposer:
+ *
+ * | Method                    | New writes of clients | Batches that have not been sent        |
+ * |---------------------------|-----------------------|----------------------------------------|
+ * | `follow`, `wait`, `leave` | are refused           | fail, after those that have been sent  |
+ * | `takeOver`                | are accepted          | are held, except control entries       |
+ * | `lead`                    | are accepted          | are proposed                           |
+ * | `handOver`                | are refused           | are still proposed                     |
+ *
+ * A cluster member goes round in this cycle, and a single node leads from `serve` on:
+ *
+ * ```
+ * following ──takeOver──► taking-over ──lead──► leading ──handOver──► handing-over
+ *     ▲                        │                   │                        │
+ *     └────────────────────────┴───── follow ──────┴────────────────────────┘
+ * ```
+ *
+ * Invariants:
+ *
+ * 1. The state and the proposer change in the same synchronous step, so no write finds one of them
+ *    in the old role and the other in the new one.
+ * 2. A new leader proposes no write before its session is registered. Each term has a new session
+ *    and therefore a new subkey, so it cannot repeat a nonce of an earlier term.
+ * 3. A new leader ends the waits of the previous leader's blocked clients before any client's
+ *    write. A push would otherwise give its element to a client that can no longer receive it.
+ * 4. A handover refuses only new writes, so it leaves no accepted write in doubt.
+ *
+ * Example: a node wins an election, and `takeOver` lets a client's SET into a held batch. The node
+ * is deposed before its registration is applied, so `follow` is called instead of `lead`. The batch
+ * has never been sent. It fails with CLUSTERDOWN once the outcome of the registration is known, and
+ * the client can safely send its SET to the next leader.
+ *
+ * See docs/decisions/0130-replica-state.md.
  * @module
  */
 

@@ -12,8 +12,12 @@
  *   rewraps backup keys. Both survive an outage of the destination.
  * - One upload attempt: `Chain`, which starts writer epochs and appends records, and `Shipper`,
  *   which fills the records with entries. A conflict or a long outage ends the attempt.
- * - One base backup: `BaseAttempt`, with `Links` to the store's segments.
- * Each lifetime after the first has a `Scope`. Aborting it also aborts the work within it.
+ * - One base backup: `BaseAttempt`, with `Links` to the store's segments. Each lifetime after the
+ *   first has a `Scope`. Aborting it also aborts the work within it.
+ *
+ * The status reports one of four states. A node that is not the leader is on `standby`. The leader
+ * is `starting` until it knows a base backup of its timeline, and then `current`. It has a `gap`
+ * while entries are missing, until the next base backup makes the timeline restorable again.
  *
  * Invariants:
  * - Client writes never wait for the backup. If space runs low, the backup gets a gap instead.
@@ -22,6 +26,14 @@
  * - A writer encrypts only under a backup key that it generated itself. The writer epoch is in the
  *   group's replicated row before it is used, which exposes an outdated copy of the data.
  * - A record is uploaded after all the parts that it refers to, and pruning deletes keys first.
+ *
+ * Example: the destination goes down. The upload attempt ends, and new attempts follow with a
+ * backoff, while `LogRetention` keeps the missing entries in the log. Clients notice nothing. If
+ * the destination returns in time, the next attempt reads the head again, because an upload whose
+ * response was lost may have succeeded. It starts a new writer epoch, and uploads the missing
+ * entries from the log. If the log outgrows `--backup-hold` first, or space runs low, retention
+ * ends with an alarm. Once the log has deleted a missing entry, the backup has a gap: no time
+ * within it can be restored, and a new base backup is needed for the times after it.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";

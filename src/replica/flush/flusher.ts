@@ -1,8 +1,39 @@
 /**
- * Writes changed entries to the store. A run holds exactly the state at one applied index. To get
- * it, the flusher freezes the set of dirty entries between two log entries, and encodes a frozen
- * record before a command changes it. A record stays resident until its run is durable and indexed.
- * The flusher works in slices, so that clients wait for one slice at most.
+ * Writes changed entries to the store, one run at a time, so that the log can be truncated and the
+ * entries can be evicted. A flush starts when enough data has changed, or enough time has passed.
+ * It works in slices, so that clients wait for one slice at most. `group-flush.ts` connects it to
+ * the rest of the replica.
+ *
+ * A resident entry goes through these states:
+ *
+ * ```
+ * clean ──change──► dirty ──freeze──► frozen ──encode──► in the run ──commit──► clean
+ *                     ▲                  │                   │
+ *                     └──────────────────┴───────────────────┘ the flush fails
+ * ```
+ *
+ * An entry that changes after the freeze is dirty again, and belongs to the next run as well.
+ *
+ * Invariants:
+ *
+ * 1. A run holds exactly the state at one applied index, and ends with a commit record that names
+ *    this index. If it mixed two states, a replay would apply a command such as INCR twice. So the
+ *    dirty entries are frozen between two log entries, and `beforeChange` encodes a frozen entry
+ *    before a command changes it.
+ * 2. An entry stays resident until its run is durable and indexed, because a read would otherwise
+ *    find an older record in the store.
+ * 3. A commit is never ahead of the durable log, and the log is truncated only up to a commit.
+ * 4. All unflushed data must fit into one run. A node that had more would halt at its first flush
+ *    after every restart. So writers wait while `full` is true, and no command is proposed while
+ *    `backpressure` is. Entries that are already in the log are still applied.
+ *
+ * Example: the disk fills up in the middle of a run. The run has no commit record, so it does not
+ * count, even after a crash. Its entries become dirty again, the log keeps their writes, and the
+ * flusher tries again after a short pause. Nothing is lost, but writes are refused until there is
+ * space. After any other write error, the flusher stops and the group halts, because it is unknown
+ * what is durable. The next start replays the log from the last commit.
+ *
+ * See docs/decisions/0008-runs-and-commit-frames.md and docs/decisions/0079-flush-size-limit.md.
  * @module
  */
 import { assert } from "../../base/assert.ts";

@@ -1,6 +1,8 @@
 /**
  * A client of another node, whose commands this node runs because it is the leader. To the Redis
- * layer it is a connection like any other, with this module in place of its socket.
+ * layer it is a connection like any other, with this module in place of its socket. Only the leader
+ * accepts such clients, because two nodes that disagree about the leader could otherwise pass a
+ * command back and forth. `redis/connection/client-relay.ts` describes the relay as a whole.
  * @module
  */
 

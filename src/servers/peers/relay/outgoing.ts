@@ -1,5 +1,7 @@
 /**
- * A client of this node whose commands run on the leader.
+ * The follower's end of a relay: finds the leader, opens a stream to it, and carries one client's
+ * commands. The search is repeated only until a leader has accepted the client, because no command
+ * is sent before then. `redis/connection/client-relay.ts` describes the relay as a whole.
  * @module
  */
 

@@ -1,12 +1,40 @@
 /**
- * Relays one client's commands to the cluster's leader, and the leader's replies to the client.
- * Hazard: replies must stay in order. The connection therefore counts the commands that are in
- * flight as one pending write, so that this node's own replies follow theirs.
+ * Relays one client's commands to the group's leader, and the leader's replies to the client. A
+ * follower relays commands rather than connections. It runs those that concern the connection
+ * itself, so that idle clients and subscribers stay connected when the leader changes.
  *
- * A leader that hands over answers everything that it was sent, and only then does this node close
- * the relay. If the leader is lost instead, a write in flight may or may not have been executed, so
- * the client's connection is closed without a reply, as in a Redis failover.
- * See docs/decisions/0420-planned-operations.md.
+ * ```
+ * client ──► Dispatcher ──► ClientRelay ──► peers/relay/outgoing.ts           on the follower
+ *                                                    │ one stream per client
+ *            Dispatcher ◄── Connection ◄─── peers/relay/incoming.ts           on the leader
+ * ```
+ *
+ * The relay is in one of these states:
+ *
+ * - Closed. The next command that needs the leader opens it.
+ * - Opening. The command waits. If no leader accepts the client within five seconds, it gets
+ *   CLUSTERDOWN, which is safe because nothing has been sent.
+ * - Open, and either idle or `inFlight`. The leader reports when it has answered all commands.
+ * - Draining. New commands wait, and the relay closes as soon as it is idle.
+ *
+ * Invariants:
+ *
+ * 1. Replies stay in order. The connection counts all commands in flight as one pending write, so
+ *    that this node's own replies follow theirs.
+ * 2. A command that may have been executed is never sent again. Only a blocking command that the
+ *    leader hands back, without any effect, is repeated.
+ * 3. The leader knows the client's user, database and protocol before it gets a command that
+ *    depends on them.
+ * 4. Watches and tracked keys exist only on the leader. When the relay ends, the EXEC of a watching
+ *    client fails, and a tracking client is told to drop its cache.
+ *
+ * Example: the leader crashes while one client's INCR is in flight, and another client is idle. The
+ * INCR may or may not be in the log, and neither an error nor a second attempt would be safe. So
+ * that client's connection is closed without a reply, as in a Redis failover. The idle client stays
+ * connected, and its next command opens a relay to the new leader. In a handover, the leader
+ * instead answers everything that it was sent while the relay drains, and no connection is closed.
+ *
+ * See docs/decisions/0094-peers-and-relay.md and docs/decisions/0420-planned-operations.md.
  * @module
  */
 

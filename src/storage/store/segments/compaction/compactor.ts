@@ -1,12 +1,37 @@
 /**
- * Decides what to compact and how fast. There are three reasons, in order of priority:
- * 1. Space: segments with the largest share of dead records first. Fully dead segments are removed
- *    without copying. Deleted keys also occupy the index until they have been compacted.
- * 2. A request to rewrite everything under one key.
- * 3. Background: segments sealed under a key that is no longer active.
+ * Decides which segments to compact, and how fast. The store only appends, so compaction is what
+ * reclaims the space of old records, and what moves data to a new key. `compaction.ts` performs one
+ * compaction. It has a worker thread of its own, so that a flush never queues behind its copying.
  *
- * One compaction runs at a time, in small steps at a limited rate, so that it barely delays
- * commands.
+ * The compactor is idle until `wake` is called, and then works until nothing is due. After `stop`
+ * or a fatal error, it never runs again. It chooses its work in this order:
+ *
+ * 1. Segments that are entirely dead. They are removed without a copy, which works on a full disk.
+ * 2. Space: the segments with the largest share of dead records. Deleted keys also occupy the index
+ *    until they have been compacted.
+ * 3. A request to re-encrypt everything under one key. It alternates with 2, so neither starves.
+ * 4. Background: segments under a key that is no longer active, so that old keys fall out of use.
+ *
+ * Other components can also ask for particular segments, to repair them or to purge old rows.
+ *
+ * Invariants:
+ *
+ * - One compaction runs at a time (`turn`), in small steps and at a limited rate, so that it barely
+ *   delays commands. The rate rises when space is scarce.
+ * - Only closed segments are compacted, and one manifest write replaces them with their copy. A
+ *   crash leaves either the old segments or the new one, so no progress has to be stored.
+ * - Data is copied to a newer key only after all earlier deletions are in the store, because
+ *   deleted data would otherwise outlive the old key. The exception is a shortage of disk space, in
+ *   which the flush itself may need the space that compaction frees.
+ * - A segment is never removed if one of its live records cannot be read.
+ *
+ * Example: a compaction of three segments meets a corrupted record in the second. It discards its
+ * output, so all three segments stay as they were, and the second is quarantined with an alarm and
+ * reported to the scrubber. The next compaction chooses among the other segments. A full disk also
+ * discards the output, and compaction resumes at the next `wake`. Any other write error stops the
+ * compactor and fails the store.
+ *
+ * See docs/decisions/0039-rewriting-a-key.md and docs/decisions/0028-two-workers.md.
  * @module
  */
 
