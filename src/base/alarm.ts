@@ -62,8 +62,8 @@ const rows = {
     message:
       "the backup is missing some writes; it will be complete again after the next base backup",
     remedy:
-      "repair the destination, and consider a larger --backup-hold; the time of the gap cannot " +
-      "be restored",
+      "unless a recovery has caused the gap, repair the destination, and consider a larger " +
+      "--backup-hold",
   },
   "backup-hold-ended": {
     severity: "warning",

@@ -37,8 +37,10 @@ export function requireAlarm({ site }: Cluster, node: Node, alarm: RegExp): Prom
   );
 }
 
-function requireHealthy({ site, nodes }: Cluster, node: Node): Promise<void> {
+function requireHealthy({ site, nodes, mayHaveBackupGap }: Cluster, node: Node): Promise<void> {
   return site.eventually(`health at ${node.name} reports no alarm`, async () => {
+    if (mayHaveBackupGap)
+      for (const one of nodes) await adminOf(one).acknowledgeAlarm({ event: "backup-gap" });
     const { alarms, members } = await healthAt(node);
     assert(alarms === "", alarms);
     assert.deepEqual(

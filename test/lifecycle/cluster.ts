@@ -62,6 +62,8 @@ export class Cluster {
   /** The highest group number so far, because that of a removed group cannot be used again. */
   lastGroup = 0;
   isSingleNode = false;
+  /** True after a recovery, which may lack log entries that had not reached the backup. */
+  mayHaveBackupGap = false;
   /** The cluster is made by `cluster init`, so `etcd` is not used. */
   hasOwnEtcd = false;
   /** Settings that replace the usual ones. */

@@ -54,6 +54,7 @@ export async function replaceEtcdMember(operator: Operator): Promise<void> {
 /** Continues the log of each group in an empty etcd, with the nodes that are running. */
 export async function recover(operator: Operator): Promise<void> {
   const { cluster, choices } = operator;
+  cluster.mayHaveBackupGap = true;
   for (const node of cluster.running) await cluster.untilState(node, "waiting");
   await requireAlarm(cluster, choices.of(cluster.running), /CRITICAL/);
   for (const group of choices.once(2) ? cluster.groups : cluster.groups.toReversed()) {

@@ -91,6 +91,7 @@ export async function emptyDataDirectory(operator: Operator): Promise<void> {
 
 async function recoverOn(operator: Operator, survivor: Node, lost: readonly Node[]) {
   const { etcdId } = fileOf(survivor);
+  operator.cluster.mayHaveBackupGap = true;
   await setUp(operator, survivor, `recover --lost ${lost.map(({ host }) => host)} --yes`);
   assert.notEqual(fileOf(survivor).etcdId, etcdId, "the old authority is still in use");
   await grow(operator);
