@@ -1,7 +1,7 @@
 /**
  * The interface of one replica to its front ends, such as Redis connections and the library. It
- * creates the parts that serve commands, passes each command to one of them, and keeps the cache
- * within its limit. It knows no command by name: what distinguishes one is in its `CommandSpec`.
+ * creates the parts that serve commands, passes each command to one of them, and trims the cache.
+ * It knows no command by name: what distinguishes one is in its `CommandSpec`.
  *
  * ```
  * write, exec ──► prepare/submit.ts ──► propose/proposer.ts ──► log ──► apply/apply-loop.ts
@@ -20,9 +20,10 @@
  *
  * Invariants:
  *
- * 1. A write gets one reply and one call of `Client.completed`, unless it throws or is `waiting`,
- *    in which case it has had no effect. See `WriteOutcome`.
- * 2. Every limit is enforced before a write is proposed, because a logged entry must be applied.
+ * 1. A write that throws or is `waiting` has had no effect. Any other gets at most one reply, and
+ *    counts once in `Client.completed`, unless its connection is closed first. See `WriteOutcome`.
+ * 2. Limits are enforced before a write is logged, because a logged entry must be applied. After
+ *    the admission, only the log itself can still refuse it, for example for lack of space.
  * 3. The proposed writes of one client are answered in order. A front end puts its reads and its
  *    refused writes between them.
  * 4. A read sees only applied entries, so it never returns a write that the log has not confirmed.
@@ -30,7 +31,7 @@
  * Example: APPEND needs a value that is only on disk. The preload stops at that record, worker
  * threads start to fetch it, and `write` returns `waiting`. The client gets no reply yet, and its
  * later commands wait too, while other clients are served. On `DiskWait.resume`, the front end
- * submits the command again, with all checks. It is then normally proposed, and the client sees
+ * submits the command for a new admission. It is then normally proposed, and the client sees
  * only a delay. If the record is corrupted, `write` throws, the client gets
  * `ERR [NODE_RECORD_NEEDED] …`, nothing is logged, and the node continues. In the apply loop, the
  * same record would halt the node.

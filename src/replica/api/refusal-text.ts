@@ -1,5 +1,5 @@
 /**
- * The error reply for a write that was not executed.
+ * The error reply for a write that was refused, or whose batch has failed.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";

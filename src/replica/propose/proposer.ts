@@ -1,14 +1,14 @@
 /**
  * Collects writes into batches, seals each batch as one entry, and appends it to the log. At most
- * two entries are on their way at a time, so that one is written while the next is sealed, and a
- * third batch fills up behind them.
+ * two entries are on their way at a time, so that one is written while the next is sealed. Further
+ * batches queue behind them.
  *
  * Each batch has a phase, whose transitions `pending-batch.ts` asserts:
  *
  * ```
  *            ┌──────── retrying ◄──────┐ the entry was a no-op
  *            ▼                         │
- * open ──► queued ──► sent ──────► committed ──► free    applied, and its clients answered
+ * open ──► queued ──► sent ──────► committed ──► free    its clients have their outcome
  *            │         ▼
  *            ├─────► failed ───────────────────► free    its clients get an error
  *            │         ▲
@@ -20,7 +20,8 @@
  * Invariants:
  *
  * 1. Batches are answered in the order of their writes, because a client matches replies with
- *    requests by position. So a batch that was not sent fails only after all earlier ones.
+ *    requests by position. So a batch that was not sent fails only after all earlier ones,
+ *    or after their connections have been closed.
  * 2. The entries of a session have consecutive sequence numbers, and each contains the digest of
  *    its predecessor. After a failure, a further entry would follow a gap. So nothing is proposed
  *    until all batches have been released, and `restart` then continues after the last applied
@@ -28,6 +29,7 @@
  * 3. A batch is sent again only if its entry was a no-op, so no write is applied twice.
  * 4. While a `sent` batch may still reach the log, its clients get no error, because they would
  *    send their writes again. If they cannot wait any longer, `abandon` closes their connections.
+ *    The only exception is LOG_WRITE_FAILED, below.
  * 5. A control entry is in flight alone, because it may change the key or the session.
  *
  * An error reply is `ERR [CODE] …`, or
@@ -41,6 +43,7 @@
  * - With LOG_WRITE_FAILED, the group halts, and C and all later writes get the same error. Unlike
  *   other errors of an append, it leaves the outcome unknown, as its text says: the next start may
  *   find A or B in the log, and apply them. Only a single node's log reports it.
+ * - After any other error, or if a batch cannot be sealed, nothing was written, and C is sent too.
  *
  * The node loses its leadership. The log never completes the appends of A and B, and `refuse` is
  * called with NODE_NOT_LEADER. New writes are refused at admission, but C waits (invariant 1). The
@@ -147,7 +150,7 @@ export class Proposer {
   private readonly sent: PendingBatch[] = [];
   private readonly appended: AppendDone = (error, index) => {
     const batch = this.sent.shift();
-    // A log that is being closed may still refuse a batch that was abandoned.
+    // A log that is being closed may still refuse a batch that `giveUp` has already failed.
     if (batch !== undefined) this.endAppend(batch, error, index);
   };
   /** Number of proposed batches whose outcome is not settled yet, and their size. */

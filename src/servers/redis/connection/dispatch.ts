@@ -5,15 +5,19 @@
  * - It is queued in a transaction.
  * - It is submitted to the engine, or relayed to the leader, and is then pending until `completed`.
  * - It waits, and has had no effect so far. The connection stops parsing (`wait-state.ts`), and
- *   `resume` later runs the command again, with all checks.
+ *   `resume` later runs the command again. Its checks are repeated, except that a write does not
+ *   wait for a second turn.
  *
  * A data command can wait for earlier replies (`order`), for its turn under backpressure
  * (`engine-busy`), for a confirmation of the leadership (`barrier`), and for its records (`disk`).
+ * `wait-state.ts` lists the waits that precede these, such as a login. A write that would change
+ * nothing runs as a read, and runs of short commands bypass this file on the fast path.
  *
  * Invariants:
  *
  * 1. Replies keep the order of their commands, and a read sees the connection's earlier writes but
- *    not its later ones. So a read behind a pending write runs inside `completed`.
+ *    not its later ones. So a read behind a pending write runs inside `completed`, or waits for
+ *    `order` if it may take long.
  * 2. `order` counts exactly the requests that the engine has completed or will complete. A request
  *    is counted before it is submitted, because the engine may answer it during the call.
  * 3. A command is counted once in the statistics, however often it has waited.
