@@ -72,8 +72,15 @@ const rows = {
     message: "the log no longer retains entries for the backup, which may end up with a gap",
     remedy: "repair the destination, and consider a larger --backup-hold",
   },
-  "backup-missing": {
+  "backup-handed-over": {
     severity: "warning",
+    area: "backup",
+    endedBy: "time",
+    message: "the leader cannot write the backup, so it is handing over to a node that can",
+    remedy: "check this node's --backup, its credentials and its volume",
+  },
+  "backup-missing": {
+    severity: "critical",
     area: "backup",
     endedBy: "cause",
     message: "the database had a backup, but this node was started without one",

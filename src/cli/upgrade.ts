@@ -45,7 +45,7 @@ async function askNodes(context: CliContext, options: Options) {
   return { nodes: all.filter((one) => !isOld(one)), inCluster, hidden };
 }
 
-function render({ nodes, level, changed }: Outcome): string[] {
+function render({ nodes, level, changed }: Outcome, rewrites = false): string[] {
   const rows = nodes.map((one) =>
     one.level === 0
       ? [one.nodeId, one.group, "no answer"]
@@ -55,8 +55,7 @@ function render({ nodes, level, changed }: Outcome): string[] {
   const older = nodes.filter((one) => one.levelMax < Math.max(...nodes.map((n) => n.levelMax)));
   const lines = [
     changed && `the feature level is now ${level}; older builds can no longer start`,
-    changed &&
-      hasFeature(level, "opaque-store") &&
+    rewrites &&
       "the nodes rewrite files of an older format in the background; see `strongroom health`",
     !changed && nodes.some((one) => one.level < level) && `\`upgrade\` would raise it to ${level}`,
     older.length > 0 && `a higher level needs a newer build on: ${older.map((n) => n.nodeId)}`,
@@ -86,7 +85,10 @@ async function upgrade(context: CliContext, options: Options): Promise<void> {
     await change(context, options, (requestId) => client.raiseFeatureLevel({ level, requestId }));
   }
   const raised = nodes.map((one) => ({ ...one, level }));
-  print(context, options, { nodes: raised, level, changed: groups.size > 0 }, render);
+  const isOpaque = (one: NodeLevels): boolean => hasFeature(one.level, "opaque-store");
+  const rewrites = raised.every(isOpaque) && !nodes.every(isOpaque);
+  const outcome = { nodes: raised, level, changed: groups.size > 0 };
+  print(context, options, outcome, () => render(outcome, rewrites));
 }
 
 export function addUpgrade(program: Command, context: CliContext): void {

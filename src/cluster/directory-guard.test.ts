@@ -53,6 +53,19 @@ test("directory: another database or history keeps its place, but stops no log",
   expect(await outcome(own.bytes({ historyId: other, generation: 9 }))).toBe("raises an alarm");
 });
 
+test.for([
+  ["running", 5, null],
+  ["dead", -Infinity, { leader: true, document: true }],
+] as const)(
+  "directory: a starting node replaces an earlier generation unless it has seen it run (%s)",
+  async ([, renewedMs, permit]) => {
+    const { guard } = guardOf({ generation: 3 });
+    const documents = [own.bytes({ generation: 2 }), own.bytes({ generation: 3 })] as const;
+    expect(await guard.permit(...documents, [{ nodeId: "a", renewedMs }])).toBeNull();
+    expect(await guard.permit(...documents, [])).toEqual(permit);
+  },
+);
+
 test("directory: a recovery replaces only the history that it names", async () => {
   const replacing = { generation: 3, replaces: other };
   expect(await outcome(own.bytes({ historyId: other }), replacing)).toBe("writes its document");

@@ -13,7 +13,11 @@ import { activeKey, historiesDiffer, type KeyringFileDocument } from "../control
 import type { KekSet } from "../crypto/kek/kek-set.ts";
 import type { Keystore } from "../crypto/keystore.ts";
 import type { NodeSystem } from "../replica/node-context.ts";
-import type { CopyPermit, DirectoryTrust } from "../storage/log/cluster-directory.ts";
+import type {
+  CopyPermit,
+  DirectoryTrust,
+  ForeignMember,
+} from "../storage/log/cluster-directory.ts";
 import type { ClusterRoot, LivenessKeys } from "../storage/log/cluster-log.ts";
 import {
   acceptDocument,
@@ -78,6 +82,8 @@ export class DirectoryGuard implements DirectoryTrust {
   conflict: StrongroomError | null = null;
   /** True if the directory had no rival of this node's group when it was last read. */
   isAdmitted = false;
+  /** This lasts until a restart, because a running original can also be silent for a while. */
+  private hasSeenOriginal = false;
   private readonly system: NodeSystem;
   private readonly root: ClusterRoot;
   private readonly kekSet: KekSet;
@@ -118,15 +124,20 @@ export class DirectoryGuard implements DirectoryTrust {
   async permit(
     copy: Buffer | null,
     original: Buffer | null,
-    runsElsewhere = false,
+    elsewhere: readonly ForeignMember[] = [],
   ): Promise<CopyPermit | null> {
     const { own } = this;
     if (own === null) return null;
     // A recovery waits until the nodes that it replaces are silent. If they are running when this
     // node first sees the directory, its data is a clone that was recovered without the directory.
-    const isNewcomer = runsElsewhere && !this.isAdmitted;
-    if (isNewcomer && precedesRecovery(claimedDocument(copy, this.root.place), own.document)) {
-      const detail = "this node has a recovered clone of a group that is running in another etcd";
+    const isNewcomer = elsewhere.length > 0 && !this.isAdmitted;
+    const isClone =
+      isNewcomer && precedesRecovery(claimedDocument(copy, this.root.place), own.document);
+    this.hasSeenOriginal ||= isClone && elsewhere.some(({ renewedMs }) => renewedMs > -Infinity);
+    if (isClone || this.hasSeenOriginal) {
+      const detail =
+        "this node has a recovered clone of a group that was running in another etcd; if that " +
+        "group is the outdated one, stop it, and restart this node";
       this.conflict = new StrongroomError("DIRECTORY_CONFLICT", detail);
       return null;
     }

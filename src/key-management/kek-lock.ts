@@ -15,6 +15,8 @@ import type { NodeContext } from "../replica/node-context.ts";
 /** The node checks each KEK at this interval, and at least `checksMin` times before it locks. */
 const intervalMsMax = 60_000;
 const checksMin = 5;
+/** Keeps the alarm active for as long as the countdown runs. */
+const repeatAlarmMs = 300_000;
 
 /** @throws CONFIG_INVALID if the node would never lock with these options. */
 export function checkLockable({
@@ -41,6 +43,7 @@ export class KekLock {
   private suspectedSinceMs: number | null = null;
   private nextCheckMs = 0;
   private reason = "";
+  private alarmedMs = 0;
   private isLocked = false;
   private readonly asked = new Set<KekProvider>();
 
@@ -99,7 +102,10 @@ export class KekLock {
     const { alarm, clock } = this.node();
     const isLate = clock.monotonicMs() - this.openedMs >= (this.limitMs * 2) / checksMin;
     if (!isLate || this.isLocked) return;
-    if (this.reason === "") alarm("lock-soon", error, `${kek.id}: ${error.message}`);
+    if (this.reason === "" || clock.monotonicMs() - this.alarmedMs >= repeatAlarmMs) {
+      this.alarmedMs = clock.monotonicMs();
+      alarm("lock-soon", error, `${kek.id}: ${error.message}`);
+    }
     this.reason = error.message;
   }
 }

@@ -6,7 +6,7 @@
 
 import { timelineViewCall } from "../backup/write/fence.ts";
 import { keepCall } from "../backup/write/group-retention.ts";
-import { holdsBackupCall } from "../backup/write/placement.ts";
+import { holdingCall } from "../backup/write/placement.ts";
 import { probeKeyringCall } from "../cluster/doctor/examination.ts";
 import { setupCall } from "../cluster/group-setup.ts";
 import { groupUserCalls } from "../cluster/group-users.ts";
@@ -45,7 +45,7 @@ const replicaCalls = [
   verifyStoreCall,
   setupCall,
   timelineViewCall,
-  holdsBackupCall,
+  holdingCall,
   keepCall,
   ...memberFileCalls,
   ...groupUserCalls,

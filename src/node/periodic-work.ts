@@ -5,6 +5,7 @@
  */
 
 import { readTimelineRow } from "../backup/timeline-row.ts";
+import { addPlacementJob } from "../backup/write/placement.ts";
 import { BackupWriter } from "../backup/write/writer.ts";
 import type { Membership } from "../cluster/membership.ts";
 import { listedErasures } from "../key-management/erasure/backups.ts";
@@ -35,6 +36,7 @@ export function beginServing(replica: Replica, membership: Membership | null): C
   void prepareScripts(replica);
   startKeyMaintenance(replica);
   addSoleGroupJob(replica);
+  addPlacementJob(replica);
   const timer = setInterval(() => {
     membership?.tick();
     replica.maintenance.tick();

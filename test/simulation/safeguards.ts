@@ -59,7 +59,7 @@ export const sceneSafeguards: Readonly<Record<string, { scene: string; edits: Ed
   /** A recovered clone does not replace a group that is running. */
   "running-original": {
     scene: "clone-finds-directory",
-    edits: [[directoryGuard, "runsElsewhere && !this.isAdmitted", "false"]],
+    edits: [[directoryGuard, "elsewhere.length > 0 && !this.isAdmitted", "false"]],
   },
   /** A recovery names the history that it replaces. */
   replaces: {

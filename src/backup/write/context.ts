@@ -45,8 +45,6 @@ export interface BackupContext {
     sharesVolume: boolean;
     /** The monotonic time at which the node last abandoned a timeline for a new one. */
     leftMs: number;
-    /** The monotonic time at which the node last handed over to one that has the backup. */
-    handedOverMs: number;
     /** The monotonic time at which the node last appended a record. */
     appendedMs: number;
     /** The number of times that the node has started or resumed a timeline. */

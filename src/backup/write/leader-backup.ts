@@ -23,7 +23,7 @@ import { type BackupContext, firstError, Scope } from "./context.ts";
 import { giveWayTo } from "./fence.ts";
 import { LogRetention } from "./log-retention.ts";
 import { Maintenance } from "./maintenance.ts";
-import { leaveBackupToHolder } from "./placement.ts";
+import { requireMajorityForMove } from "./placement.ts";
 import { Shipper } from "./shipper.ts";
 import { probe } from "./start.ts";
 import { Timeline } from "./timeline.ts";
@@ -186,7 +186,8 @@ export class LeaderBackup {
         match = lost(error.message);
       }
     const reason = match.kind === "diverged" ? match.reason : null;
-    if (reason !== null) await scope.abortable(leaveBackupToHolder(this.context));
+    const ledMs = scope.monotonicMs - this.beganMs;
+    if (reason !== null) await scope.abortable(requireMajorityForMove(replica, ledMs));
     const isEarly = reason !== null && scope.monotonicMs - destination.leftMs < newTimelineMsMin;
     if (isEarly && !(await this.hasReturned(scope))) throw reason;
     const named = match.kind === "begin" ? match.timeline : null;

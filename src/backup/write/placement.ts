@@ -1,70 +1,106 @@
 /**
  * Keeps the backup of a group at its destination. Hazard: whichever node leads writes the backup of
- * all, so a mistyped `--backup` or a missing volume on one machine would move it to a place where
- * nobody looks for it. The backup therefore moves only if no running node can continue it. Until
- * then, a leader that lacks it hands over. See docs/decisions/0550-copies-and-successors.md.
+ * all. A missing or mistyped `--backup`, or a missing volume, on one machine would therefore stop
+ * the backup, or move it to a place where nobody looks for it.
+ *
+ * A node *holds* the backup if its destination has the group's newest writer epoch, whatever its
+ * address. All nodes use this one test, so two of them never hand over to each other.
+ *
+ * - A leader that does not hold the backup, and is not writing it, hands over to a node that does.
+ * - It begins a timeline at its own destination only if most running nodes lack the backup too.
+ *
+ * See docs/decisions/0550-copies-and-successors.md.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
-import { timelinePrefix } from "../../formats/backup/names.ts";
+import { writerEpochPrefix } from "../../formats/backup/names.ts";
 import { withinAnswer } from "../../platform/objects/objects.ts";
 import { resignCall } from "../../replica/api/handover.ts";
 import { definePeerCall } from "../../replica/api/peer-call.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 import { readLastWrite, readTimelineRow } from "../timeline-row.ts";
-import type { BackupContext } from "./context.ts";
-import { askOthers, requireFollowing, viewMsMax } from "./other-nodes.ts";
+import { askOthers, orNull, requireFollowing, viewMsMax } from "./other-nodes.ts";
 import { groupOf } from "./start.ts";
 
+/** A shorter failure of the leader's destination is not worth a handover. */
+const failureMsMin = 10_000;
 /** Each handover interrupts the clients, and the successor may keep losing its election. */
 const handoverMsMin = 60_000;
+/** How long a new leader waits for an outage of the backup's last destination to end. */
+const outageMsMax = 300_000;
 
 /**
- * True if this node has the address to which the group last wrote, and finds the timeline there.
- * The leader and the others use the same test, so two nodes never hand over to each other.
- * @throws DESTINATION_*.
+ * `outage`: the destination to which the group last wrote does not respond. `abstains`: the node
+ * has no destination, another one that does not respond, or could not lead.
  */
-async function holdsBackup(replica: BackupReplica): Promise<boolean> {
+type Holding = "holds" | "lacks" | "outage" | "abstains";
+
+async function holdingOf(replica: BackupReplica): Promise<Holding> {
   const { node } = replica;
   const row = readTimelineRow(replica);
-  if (node.destination === null || typeof row === "string") return false;
-  if (!readLastWrite(replica).isAtThisAddress) return false;
-  const prefix = timelinePrefix({ group: groupOf(node), timeline: row.timeline }, "keys");
+  if (node.destination === null || typeof row === "string") return "abstains";
+  const { isAtThisAddress } = readLastWrite(replica);
+  const timeline = { group: groupOf(node), timeline: row.timeline };
+  const prefix = writerEpochPrefix(timeline, "keys", row.writerEpoch);
   const keys = await withinAnswer(node.destination, viewMsMax, (objects, signal) =>
     objects.list(prefix, { signal, limit: 1 }),
-  );
-  return keys.length > 0;
+  ).catch(orNull);
+  if (keys === null) return isAtThisAddress ? "outage" : "abstains";
+  return keys.length > 0 ? "holds" : "lacks";
 }
 
-/** True if the node could lead the group, and continue its backup. */
-export const holdsBackupCall = definePeerCall(
-  "holds-backup",
+export const holdingCall = definePeerCall(
+  "backup-holding",
   { idempotent: true, timeoutMs: 2 * viewMsMax },
-  async (replica: BackupReplica): Promise<boolean> => {
+  async (replica: BackupReplica): Promise<Holding> => {
     requireFollowing(replica);
     const canLead = replica.state.haltedBy === null && replica.writeRefusal === null;
-    return canLead && holdsBackup(replica);
+    return canLead ? holdingOf(replica) : "abstains";
   },
 );
+
+function elsewhere({ node }: BackupReplica, holder: string): StrongroomError {
+  const own = node.destination?.url ?? "none";
+  return new StrongroomError("BACKUP_ELSEWHERE", `node ${holder} has it; this node has ${own}`);
+}
 
 /**
  * Called by a leader that cannot continue the timeline at its own destination. Returns if it may
  * begin another one there.
- * @throws BACKUP_ELSEWHERE; DESTINATION_*, and the errors of `askOthers`.
+ * @param ledMs - For how long it has been the leader.
+ * @throws BACKUP_ELSEWHERE, and the errors of `askOthers`.
  */
-export async function leaveBackupToHolder({ replica, destination }: BackupContext): Promise<void> {
-  const { node } = replica;
-  if (node.cluster === null || (await holdsBackup(replica))) return;
-  const holder = (await askOthers(replica, holdsBackupCall, true)).find(({ answer }) => answer);
-  if (holder === undefined) return;
-  const { nodeId, incarnation } = holder.member;
-  const detail = `${node.destination?.url} lacks the backup that node ${nodeId} has`;
-  const nowMs = node.clock.monotonicMs();
-  if (node.peers.leads() && nowMs - destination.handedOverMs >= handoverMsMin) {
-    destination.handedOverMs = nowMs;
-    const reason = new StrongroomError("BACKUP_ELSEWHERE", `${detail}, so that node takes over`);
-    node.alarm("backup-not-shared", reason, reason.explain());
-    await node.peers.atLeader(resignCall, incarnation, { waitMs: 0 });
-  }
-  throw new StrongroomError("BACKUP_ELSEWHERE", detail);
+export async function requireMajorityForMove(replica: BackupReplica, ledMs: number): Promise<void> {
+  if (replica.node.cluster === null || (await holdingOf(replica)) === "holds") return;
+  const answers = await askOthers(replica, holdingCall, true);
+  const holders = answers.filter(
+    ({ answer }) => answer === "holds" || (answer === "outage" && ledMs < outageMsMax),
+  );
+  const lacking = 1 + answers.filter(({ answer }) => answer === "lacks").length;
+  if (holders.length >= lacking) throw elsewhere(replica, holders[0].member.nodeId);
+}
+
+/** Also call this on a node without a destination. */
+export function addPlacementJob(replica: BackupReplica): void {
+  const { node, jobs, state } = replica;
+  if (node.cluster === null) return;
+  let dueMs = node.clock.monotonicMs() + failureMsMin;
+  const isDue = (): boolean => {
+    const nowMs = node.clock.monotonicMs();
+    const isFailing = state.isLeading && (replica.backup?.isFailing ?? true);
+    if (!isFailing) dueMs = Math.max(dueMs, nowMs + failureMsMin);
+    return isFailing && nowMs >= dueMs;
+  };
+  jobs.whileServing("backup-placement", { isDue }, async () => {
+    dueMs = node.clock.monotonicMs() + failureMsMin;
+    if (replica.machine.midEntry || typeof readTimelineRow(replica) === "string") return;
+    if ((await holdingOf(replica)) === "holds") return;
+    const answers = await askOthers(replica, holdingCall, false);
+    const holder = answers.find(({ answer }) => answer === "holds")?.member;
+    if (holder === undefined || !state.isLeading) return;
+    dueMs = node.clock.monotonicMs() + handoverMsMin;
+    const reason = elsewhere(replica, holder.nodeId);
+    node.alarm("backup-handed-over", reason, reason.explain());
+    await node.peers.atLeader(resignCall, holder.incarnation, { waitMs: 0 });
+  });
 }

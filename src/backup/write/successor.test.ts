@@ -333,10 +333,21 @@ test("destination: the backup resumes as soon as its volume is mounted again", a
   await until(() => statusOf(a).problem.includes("BACKUP_TIMELINE_LOST"));
 });
 
+/** Lets `c` lead once, and the others from then on. */
+async function electOnce(cluster: TestCluster, c: TestNode): Promise<void> {
+  cluster.group.mayLead = (id) => id === "c";
+  cluster.depose();
+  await until(() => c.node.cluster?.leads === true);
+  cluster.group.mayLead = (id) => id !== "c";
+}
+
 const wrongDestinations = {
   "another address": () => at("mistyped", new Map()),
   "an empty volume": () => new MemoryObjects(),
   "an old copy": (objects: Map<string, Buffer>) => at("copied", new Map(objects)),
+  "an old copy at the same path": (objects: Map<string, Buffer>) =>
+    new MemoryObjects(new Map(objects)),
+  "a destination that is down": () => Object.assign(new MemoryObjects(), { fault: () => "down" }),
 };
 
 test.for(Object.entries(wrongDestinations))(
@@ -348,11 +359,8 @@ test.for(Object.entries(wrongDestinations))(
     await backupOf(a).takeBase();
     const { timeline } = statusOf(a);
     const mistaken = await start("c", cluster, wrong);
-    cluster.group.mayLead = (id) => id === "c";
-    cluster.depose();
-    await until(() => mistaken.node.cluster?.leads === true);
-    cluster.group.mayLead = (id) => id !== "c";
-    await until(() => mistaken.alarms.join().includes("BACKUP_ELSEWHERE"));
+    await electOnce(cluster, mistaken);
+    await until(() => eventsOf(mistaken).includes("backup-handed-over"));
     const leader = await leaderOf([a, b]);
     await leader.run("set", "k", "2");
     await caughtUp(leader);
@@ -361,6 +369,43 @@ test.for(Object.entries(wrongDestinations))(
     expect([...wrong.objects.keys()]).toEqual(names);
   },
 );
+
+test("destination: a leader without one hands over, and the backup continues", async () => {
+  const { cluster, destination, a, b } = await group();
+  const { destination: _, ...withoutBackup } = backupDeps(destination);
+  const forgetful = await cluster.open("c", backupOptions, withoutBackup);
+  onTestFinished(() => forgetful.node.close());
+  await electOnce(cluster, forgetful);
+  await caughtUp(await leaderOf([a, b]));
+  expect(eventsOf(forgetful)).toContain("backup-handed-over");
+});
+
+test("destination: an outage of the right one does not let a wrong one win", async () => {
+  const { cluster, destination, a, b, start } = await group();
+  const wrong = at("mistyped", new Map());
+  const mistaken = await start("c", cluster, wrong);
+  destination.fault = () => "down";
+  await electOnce(cluster, mistaken);
+  await pause(100_000);
+  expect(mistaken.node.cluster?.leads).toBe(true);
+  destination.fault = () => null;
+  await caughtUp(await leaderOf([a, b]));
+  expect(wrong.objects.size).toBe(0);
+});
+
+test("destination: the majority takes the backup back from a node that ran alone", async () => {
+  const { cluster, a, b, start } = await group();
+  await closeAll([b, a]);
+  const mistaken = await start("c", cluster, at("mistyped", new Map()));
+  await caughtUp(await leaderOf([mistaken]));
+  const others = [await start("a"), await start("b")];
+  cluster.group.mayLead = (id) => id !== "c";
+  cluster.depose();
+  const leader = await leaderOf(others);
+  await caughtUp(leader);
+  await pause(30_000);
+  expect(eventsOf(leader)).not.toContain("backup-handed-over");
+});
 
 test("destination: a wrong one does not win because its node starts first", async () => {
   const { cluster, a, b, start } = await group();
@@ -378,13 +423,13 @@ test("destination: a wrong one does not win because its node starts first", asyn
   expect([statusOf(other).timeline, wrong.objects.size]).toEqual([timeline, 0]);
 });
 
-test("destination: a leader resigns once a minute at most for a node that cannot lead", async () => {
+test("destination: a leader resigns once a minute at most for one that cannot lead", async () => {
   const { cluster, start } = await group();
   const mistaken = await start("c", cluster, at("mistyped", new Map()));
   cluster.group.mayLead = (id) => id === "c";
   cluster.depose();
   await pause(150_000);
-  const handovers = mistaken.alarms.filter((alarm) => alarm.includes("takes over"));
+  const handovers = eventsOf(mistaken).filter((event) => event === "backup-handed-over");
   expect([handovers.length, await mistaken.run("set", "k", "2")]).toEqual([3, "+OK\r\n"]);
 });
 

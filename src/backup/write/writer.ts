@@ -110,7 +110,6 @@ export class BackupWriter implements GroupBackup {
       isChecked: false,
       sharesVolume: false,
       leftMs: -Infinity,
-      handedOverMs: -Infinity,
       appendedMs: -Infinity,
       timelines: 0,
       isFinal: false,
@@ -320,6 +319,12 @@ export class BackupWriter implements GroupBackup {
       drillMs: typeof row === "string" ? 0 : this.drillMs(row.timeline),
       problem: this.problem,
     };
+  }
+
+  get isFailing(): boolean {
+    const { leaderBackup, context } = this;
+    if (leaderBackup === null) return false;
+    return leaderBackup.upload === null || firstError([context.jobs.entries]) !== null;
   }
 
   /** The current error of any job, even if it is too recent to be reported. */

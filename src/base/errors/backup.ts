@@ -83,8 +83,8 @@ export const backupErrors = {
     what: "the group's backup is at the destination of another node, and not at this node's",
     kept: "the data is not affected, and this node leaves the leadership to a node with the backup",
     todo:
-      "correct this node's --backup, or mount its volume; to move the backup, give all nodes the " +
-      "new destination",
+      "compare --backup, its credentials and its volume on all machines, and correct those that " +
+      "are wrong; to move the backup, give all nodes the new destination",
   },
   BACKUP_NOT_RESTORABLE: {
     retryable: true,

@@ -60,6 +60,8 @@ export interface GroupBackup {
   readonly objects: ObjectStore;
   /** The period of `--backup-keep`, in milliseconds. */
   readonly keepMs: number;
+  /** True while this node is the leader, but cannot upload entries yet or any longer. */
+  readonly isFailing: boolean;
   /** Resolves once a restore will be able to reach the current time, or after 2 s. */
   begun(): Promise<void>;
   /** Answered from memory. A follower knows only the destination and the timeline. */

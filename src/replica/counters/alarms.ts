@@ -74,8 +74,14 @@ export class AlarmCounts {
     return new Map([...this.lastMs].map(([event, atMs]) => [event, nowMs - atMs]));
   }
 
-  /** Forgets the occurrences so far, but not their number. @throws STATE_DIR_UNUSABLE. */
+  /**
+   * Forgets the occurrences so far, but not their number. An alarm that only its cause can end is
+   * not affected.
+   * @throws STATE_DIR_UNUSABLE.
+   */
   acknowledge(event: AlarmEvent): void {
+    const { endedBy } = alarmTable[event];
+    if (endedBy === "cause" || endedBy === "wait") return;
     this.file.remove(event);
     this.lastMs.delete(event);
   }

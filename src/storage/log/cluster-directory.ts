@@ -20,13 +20,13 @@ export interface DirectoryTrust {
   /**
    * @param copy - The group's document in the directory, which was read before `original`.
    * @param original - The group's document in its home.
-   * @param runsElsewhere - True if the directory shows nodes of the group that the home lacks.
+   * @param elsewhere - The nodes of the group that the directory shows, and the home lacks.
    * @returns null if this node must not write to the directory.
    */
   permit(
     copy: Buffer | null,
     original: Buffer | null,
-    runsElsewhere: boolean,
+    elsewhere: readonly ForeignMember[],
   ): Promise<CopyPermit | null>;
   /** True if `original` is this node's document, and `copy` claims to be an earlier version. */
   supersedes(original: Buffer, copy: Buffer): boolean;

@@ -109,7 +109,11 @@ test("alarms: each one that is raised once reaches health and the metric, and en
     expect([...alarms.map((one) => one.event), ...inactiveEvents]).toContain(event);
     const cause = endedBy === "wait" ? status({ state: "waiting" }) : causes[event];
     if (severity === "info") expect([shown(event), alarms], event).toEqual(["", []]);
-    else if (!ofJobs.includes(event)) expect(shown(event, cause), event).toBe(severity);
+    else if (!ofJobs.includes(event)) {
+      // An operator cannot acknowledge a cause away.
+      if (cause !== undefined) node.acknowledgeAlarm(event);
+      expect(shown(event, cause), event).toBe(severity);
+    }
     // Without its cause, the alarm has passed.
     if (cause !== undefined || ofJobs.includes(event)) expect(alarms, event).toEqual([]);
     pass(600_000);

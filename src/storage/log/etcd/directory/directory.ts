@@ -236,12 +236,8 @@ export class EtcdDirectory implements GroupDirectory {
       const leads = claim !== null && claim.incarnation === seen.incarnation;
       // The slots may change before this node leads again.
       if (!leads && this.claim === claim) this.claim = null;
-      const runsElsewhere = this.records.foreignMembers.length > 0;
-      const permit = await trust.permit(
-        seen.document?.value ?? null,
-        seen.homeDocument,
-        runsElsewhere,
-      );
+      const elsewhere = this.records.foreignMembers;
+      const permit = await trust.permit(seen.document?.value ?? null, seen.homeDocument, elsewhere);
       if (this.rounds.isStopped) return;
       this.rival = permit === null ? null : this.records.rival(trust.livenessKeys);
       if (permit !== null) {
