@@ -127,6 +127,12 @@ test("drift: users that differ between groups are reported until they are copied
   expect((await groups[0].run("health")).output).not.toMatch(/^(warning|CRITICAL).*differ/m);
 });
 
+test("drift: one command acknowledges an alarm in all groups", async () => {
+  const { output } = await groups[0].run("health", "--acknowledge", "snapshot-received");
+  expect(output).toContain("last complete scrub");
+  expect(output).not.toContain("snapshot-received");
+});
+
 test("drift: an erasure whose prefix may cut a number short needs a confirmation", async () => {
   await send(groups[0], "SET {b}:42 kept");
   const { output } = await groups[0].run("erase", "--prefix", "{b}:4");
