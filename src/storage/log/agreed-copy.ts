@@ -12,7 +12,7 @@ export const copiesWaitMs = 20_000;
  * @param isIntact - Given if there is evidence against the entry. It recognizes the right copy.
  * @returns `confirmed` if two servers have the entry as it was read, or none has anything else;
  *   otherwise the copy that two servers have, or `undecided` if there is none.
- * @throws LOG_TRUNCATED.
+ * @throws LOG_TRUNCATED, LOG_CLOSED.
  */
 export async function agreedCopy(
   log: Pick<ReplicatedLog, "copiesOf">,

@@ -79,9 +79,9 @@ export interface ReplicatedLog {
   follow(from: LogIndex, to?: LogIndex): AsyncGenerator<LogEntry>;
   /**
    * Reads an entry from each server in turn, because the one that `follow` has used may have
-   * corrupted it. Ends early if the log is closed. Absent if there is only one copy.
+   * corrupted it. Absent if there is only one copy.
    * @param waitMs - How long to keep asking a server that does not answer, while others do.
-   * @throws LOG_TRUNCATED.
+   * @throws LOG_TRUNCATED, LOG_CLOSED.
    */
   copiesOf?(index: LogIndex, waitMs: number): AsyncGenerator<EntryCopy>;
   /**

@@ -63,7 +63,8 @@ export class EntryCopies {
     let endMs = waitMs === 0 ? 0 : Number.POSITIVE_INFINITY;
     for (;;) {
       for (const server of [...left]) {
-        if (closed()) return;
+        // Without any copy, the caller would conclude that none differs.
+        if (closed()) throw new StrongroomError("LOG_CLOSED");
         const entry = await this.read(server, index, timeout);
         if (entry instanceof GrpcError) continue;
         if (entry === null) throw new StrongroomError("LOG_TRUNCATED", `entry ${index}`);

@@ -1,6 +1,7 @@
 // Goal: a node leads only with the whole log, and serves reads only during its lease.
 import { expect, test, vi } from "vitest";
 import type { LogIndex } from "../../../base/brand.ts";
+import { agreedCopy } from "../agreed-copy.ts";
 import { openEtcdRoot } from "./open.ts";
 import { addMember, keys, other, own, self } from "./testing/group.ts";
 import { ModelEtcd } from "./testing/model.ts";
@@ -79,4 +80,12 @@ test("log: another node takes over if the successor of a handover is gone", asyn
   const { log, follow } = await logOn(etcd);
   expect([await follow(), log.leads]).toEqual([2, true]);
   expect(etcd.time.clock.nowMs()).toBeLessThan(log.failureTimeoutMs);
+});
+
+test("log: a closed log does not confirm an entry for lack of other copies", async () => {
+  const etcd = new ModelEtcd();
+  const { log } = await logOn(etcd);
+  await etcd.outcomeOf(log.close());
+  const read = { index: 2 as LogIndex, entry: Buffer.from("flipped") };
+  expect(await etcd.outcomeOf(agreedCopy(log, read))).toBe("LOG_CLOSED");
 });
