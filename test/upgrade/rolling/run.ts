@@ -157,8 +157,9 @@ export class Run {
     const { operator } = this;
     if (this.isAtNewestLevel) return void (await operator.run("upgrade"));
     const before = await this.health();
-    assert.match(before, /level \d lacks .*hide their structure.*strongroom upgrade/);
-    assert.match(before, /visible-structure/);
+    assert.match(before, /level \d lacks .*strongroom upgrade/);
+    for (const text of ["hide their structure", "visible-structure"])
+      assert.equal(before.includes(text), this.level < 3, before);
     assert.match(await operator.run("upgrade --check"), /would raise it/);
     await operator.run("upgrade");
     this.level = thisBuild.levelMax;
