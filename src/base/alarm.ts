@@ -184,6 +184,14 @@ const rows = {
     message: "the disk is full; the node is waiting for free space",
     remedy: "enlarge the disk, or delete keys or other files on it",
   },
+  "document-outdated": {
+    severity: "info",
+    area: "service",
+    endedBy: "time",
+    message:
+      "the keyring document in etcd predates the last peer key rotation; the node ignores it",
+    remedy: "none, because the leader writes the current document",
+  },
   "document-refused": {
     severity: "warning",
     area: "service",

@@ -2,9 +2,11 @@
 // Method: a leader in memory, and a second publisher whose clock the test advances.
 // @module-tag virtual-time
 import { expect, onTestFinished, test, vi } from "vitest";
-import { movableClock, replicaOf } from "../backup/write/testing/rig.ts";
+import { eventsOf, movableClock, replicaOf } from "../backup/write/testing/rig.ts";
+import { fresh } from "../node/testing/harness.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { systemScheduler } from "../platform/process/scheduler.ts";
+import { pause } from "../platform/testing/wait.ts";
 import type { NodeContext } from "../replica/node-context.ts";
 import type { ClusterRoot } from "../storage/log/cluster-log.ts";
 import { encodeDocument } from "./document.ts";
@@ -35,6 +37,25 @@ test("keyring: a missing, forged or old document is rewritten, and a newer one s
   for (const planted of [null, forged, at(0)])
     expect(await afterCheck(planted)).toEqual(at(document.appliedIndex));
   expect(await afterCheck(newer)).toEqual(newer);
+});
+
+test("keyring: an old peer key is an attack only if it has replaced the current one", async () => {
+  const cluster = new TestCluster();
+  const { storage } = cluster;
+  const first = await cluster.open("a");
+  await pause(2000);
+  const old = storage.document;
+  await first.node.keys.rotate(fresh(), "peer", 0);
+  await first.node.close();
+  // The leader has failed before it published the rotation.
+  storage.document = old;
+  const again = await cluster.open("a");
+  onTestFinished(() => again.node.close());
+  await pause(3000);
+  expect(new Set(eventsOf(again))).toEqual(new Set(["document-outdated"]));
+  storage.document = old;
+  await pause(3000);
+  expect(eventsOf(again)).toContain("document-refused");
 });
 
 const own = await testDatabase();

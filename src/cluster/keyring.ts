@@ -122,7 +122,9 @@ export class KeyringPublisher {
       return true;
     } catch (error) {
       if (!isRefusal(error)) throw error;
-      trust?.report(error);
+      // An outdated document is suspicious only if it has replaced one with the current peer key.
+      const wasCurrent = this.shared !== null && activeKey(this.shared, "peer") === expected.floor;
+      trust?.report(wasCurrent ? new StrongroomError(error.code, error.detail) : error);
       return false;
     }
   }

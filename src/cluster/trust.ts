@@ -340,10 +340,14 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
   report(problem: StrongroomError, group = this.own): void {
     const { clock, alarm } = this.system;
     const nowMs = clock.monotonicMs();
-    if (nowMs < (this.alarmedMs.get(problem.code) ?? -Infinity) + alarmPauseMs) return;
-    this.alarmedMs.set(problem.code, nowMs);
+    // A leader may have failed between a rotation and its publication. See `KeyringPublisher`.
+    const isBehind = group === this.own && isOutdated(problem);
+    const kind = isBehind ? "outdated" : problem.code;
+    if (nowMs < (this.alarmedMs.get(kind) ?? -Infinity) + alarmPauseMs) return;
+    this.alarmedMs.set(kind, nowMs);
     const detail = `group ${group}: ${problem.explain()}`;
-    if (problem.code === "CLUSTER_CLOCK_AHEAD") alarm("clock", problem, detail);
+    if (isBehind) alarm("document-outdated", problem, detail);
+    else if (problem.code === "CLUSTER_CLOCK_AHEAD") alarm("clock", problem, detail);
     else if (problem.code === "CLUSTER_LIFE_REFUSED") alarm("life-refused", problem, detail);
     else if (problem.code === "CLUSTER_VERSIONS_MIXED") alarm("mixed-versions", problem, detail);
     else alarm("document-refused", problem, detail);

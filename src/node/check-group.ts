@@ -89,7 +89,8 @@ async function sharedDocument(
       throw new StrongroomError("RECOVERY_OTHER_DATABASE");
     const mayBeLost = bytes === null || isOutdated(error);
     if (mayBeLost && awaitsRecovery(await deps.root.recovery.inspect())) return null;
-    deps.joining?.alarm("document-refused", error, error.explain());
+    const event = isOutdated(error) ? "document-outdated" : "document-refused";
+    deps.joining?.alarm(event, error, error.explain());
     return null;
   }
 }
