@@ -5,6 +5,7 @@
  * @module
  */
 
+import { equalBytes } from "../base/bytes.ts";
 import { StrongroomError } from "../base/errors.ts";
 import {
   acceptDocument,
@@ -109,11 +110,13 @@ async function refuseEarlierLog(
   deps: MemberDeps,
 ): Promise<void> {
   const { place, recovery } = deps.root;
-  if (!precedesRecovery(claimedDocument(bytes, place), own)) return;
+  const claimed = claimedDocument(bytes, place);
+  if (claimed === null || !precedesRecovery(claimed, own)) return;
+  // Anyone can write an unencrypted document, which must at least have this database's key.
+  const { clear } = claimed;
+  if (clear !== null && (own.clear === null || !equalBytes(clear.raw, own.clear.raw))) return;
   if (awaitsRecovery(await recovery.inspect())) return;
-  const refusal = await refusalOf(bytes, options, deps);
-  // A clone may use different KEKs from the original.
-  if (refusal !== null && !refusal.code.startsWith("KEK_")) return;
+  if (!(await isGenuine(bytes, options, own, deps))) return;
   throw new StrongroomError("RECOVERY_NOT_IN_ETCD", `group ${place.group} under ${place.root}`);
 }
 
@@ -143,6 +146,16 @@ async function isOtherCopy(
   const claimed = claimedDocument(bytes, deps.root.place);
   if (claimed === null || !claimed.cluster.equals(own.cluster)) return false;
   if (!historiesDiffer(claimed.historyId, own.historyId)) return false;
+  return isGenuine(bytes, options, own, deps);
+}
+
+/** True if the document is evidence enough to refuse the start of this node. */
+async function isGenuine(
+  bytes: Buffer,
+  options: NodeOptions,
+  own: KeyringFileDocument,
+  deps: MemberDeps,
+): Promise<boolean> {
   const refusal = await refusalOf(bytes, options, deps);
   // A copy may use different KEKs from the original.
   return refusal === null || (refusal.code.startsWith("KEK_") && !(await isEnrolled(own, deps)));
