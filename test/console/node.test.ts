@@ -80,6 +80,8 @@ test("console: the command says so if the browser does not start", async () => {
 });
 
 test("overview: it has the three answers, and an alarm with its remedy", async () => {
+  await operator.sees("health --acknowledge backup-gap");
+  expect((await server.run("health", "--acknowledge", "backup-gap")).status).toBe(0);
   await operator.sees("The database is healthy, encrypted and backed up.");
   await expect.poll(() => operator.page.locator(".chart .line").count()).toBeGreaterThan(5);
   expect(await operator.page.getByRole("region", { name: "This node" }).textContent()).toMatch(
