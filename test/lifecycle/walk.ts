@@ -87,12 +87,19 @@ export class Walk {
     const { cluster, intruders } = this;
     const isFirst = this.steps.length === 0;
     const procedure = (isFirst ? histories : procedures)[step.name];
+    // The first upgrade returns to a release candidate, which has no logins by certificate.
+    const isUpgrade = ({ name }: Step): boolean => name === "upgrade";
+    const runsOldRelease =
+      isUpgrade(step) && this.steps[0].name.startsWith("rc.") && !this.steps.some(isUpgrade);
     this.steps.push(step);
     return this.perform(textOf(step), step.condition, async (operator) => {
       if (step.condition === "node-down") await takeNodeDown(operator);
       if (!isFirst) await intruders.grantAndRevoke();
       const isQuiet =
-        isFirst || cluster.groups.length > 1 || withoutRevocations.includes(step.name);
+        isFirst ||
+        runsOldRelease ||
+        cluster.groups.length > 1 ||
+        withoutRevocations.includes(step.name);
       await (isQuiet ? procedure(operator) : intruders.revokeDuring(procedure(operator)));
       await cluster.start();
       await checkCluster(operator);
