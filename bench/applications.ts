@@ -83,9 +83,7 @@ async function timed({ primary, processes }: Deployment, run: () => Promise<numb
 }
 
 async function callsOf(deployment: Deployment, [name]: Command): Promise<number> {
-  // A follower runs PUBLISH itself.
-  const { follower, tlsPort } = deployment;
-  const { admin } = name === "PUBLISH" && follower?.tlsPort === tlsPort ? follower : deployment;
+  const { admin } = deployment;
   const line = new RegExp(`cmdstat_${name}:calls=(\\d+)`, "i");
   return Number(line.exec(await admin.info("commandstats"))?.[1] ?? 0);
 }

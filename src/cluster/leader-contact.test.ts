@@ -51,3 +51,15 @@ test("leader contact: a follower waits for the reply of a busy leader", async ()
   expect(await lossWith({ ...other, isBusy: true }, unreachable)).toBe("CLUSTER_CUT_OFF");
   expect(await lossWith(other, pending)).toBe("CLUSTER_CUT_OFF");
 });
+
+test("leader contact: a long request does not cut a node off, but a silent second more does", () => {
+  let nowMs = 0;
+  const log = { isRenewed: false, leader: null, space: { isFull: false } };
+  const clock = { monotonicMs: () => nowMs };
+  const contact = new LeaderContact({ log, clock, serves: () => true } as never);
+  contact.reached();
+  nowMs += 60_000;
+  expect([contact.tick(), contact.loss?.code]).toEqual([false, "CLUSTER_CUT_OFF"]);
+  while (!contact.tick()) nowMs += 100;
+  expect([contact.isCutOff, nowMs]).toEqual([true, 60_800]);
+});

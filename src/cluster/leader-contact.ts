@@ -7,6 +7,7 @@
  */
 import { StrongroomError } from "../base/errors.ts";
 import type { Clock } from "../base/ports.ts";
+import { RunningTime } from "../base/running-time.ts";
 import type { LeaderReach } from "../replica/api/cluster-role.ts";
 import type { Peers } from "../replica/api/peers.ts";
 import { statusCall } from "../replica/status.ts";
@@ -14,6 +15,8 @@ import type { ClusterLog, Member } from "../storage/log/cluster-log.ts";
 
 /** Longer than a failover, so that a failover does not make the other nodes unready. */
 export const silenceMsMax = 5000;
+/** After a long request, the lease and the last probe are old, and need this time to be renewed. */
+const graceMs = 1000;
 /** The interval between probes of the leader, after a success and after a failure. */
 const pausesMs = { reached: 1000, failed: 200 } as const;
 
@@ -26,7 +29,12 @@ export interface LeaderContactDeps {
 }
 
 export class LeaderContact implements LeaderReach {
+  /** See `ClusterView.isCutOff`. */
+  isCutOff = false;
   private readonly deps: LeaderContactDeps;
+  private readonly runningTime: RunningTime;
+  /** The last running time at which there was no reason to be cut off. */
+  private inContactMs = 0;
   private reachedMs = Number.NEGATIVE_INFINITY;
   /** The incarnation whose reply this node is waiting for. */
   private asked: string | null = null;
@@ -34,6 +42,7 @@ export class LeaderContact implements LeaderReach {
 
   constructor(deps: LeaderContactDeps) {
     this.deps = deps;
+    this.runningTime = new RunningTime(deps.clock);
   }
 
   get isLeader(): boolean {
@@ -60,8 +69,17 @@ export class LeaderContact implements LeaderReach {
     this.reachedMs = this.deps.clock.monotonicMs();
   }
 
-  /** Call a few times per second. */
-  tick(): void {
+  /** Call a few times per second. @returns true if `isCutOff` has changed. */
+  tick(): boolean {
+    this.probe();
+    const nowMs = this.runningTime.read();
+    if (this.loss === null || this.deps.log.space.isFull) this.inContactMs = nowMs;
+    const wasCutOff = this.isCutOff;
+    this.isCutOff = nowMs - this.inContactMs >= graceMs;
+    return this.isCutOff !== wasCutOff;
+  }
+
+  private probe(): void {
     const { log, clock } = this.deps;
     if (this.isLeader) this.reached();
     else if (clock.monotonicMs() >= this.askAtMs) {

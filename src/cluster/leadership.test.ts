@@ -65,7 +65,7 @@ test("leadership: a write is late only if the node was free to read the log's re
     const node = { clock: { monotonicMs: () => nowMs } };
     const replica = { node, proposer: { oldestMs: 0 }, role: { follow() {} } };
     const log = { leader: null, failureTimeoutMs: 2000, confirmedParts: 0, onChange() {} };
-    const leadership = new Leadership(replica as never, log as never, "on");
+    const leadership = new Leadership(replica as never, log as never, "on", () => {});
     while (!leadership.isLate) {
       nowMs += stepMs;
       log.confirmedParts = Math.min(parts, Math.floor(nowMs / 1000));

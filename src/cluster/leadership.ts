@@ -15,6 +15,7 @@ import { withTimeout } from "../base/timeout.ts";
 import { waitUntil } from "../base/wait-until.ts";
 import type { Encryption } from "../control/guards.ts";
 import { registerWriter, rotateSoon } from "../key-management/register.ts";
+import type { Term } from "../replica/api/peer-api.ts";
 import { whileLogResponds } from "../replica/propose/while-log-responds.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ClusterLog } from "../storage/log/cluster-log.ts";
@@ -33,6 +34,9 @@ const clockPollMs = 10;
 export class Leadership {
   /** See `ClusterRole`. Each new leader gets it from the log. */
   clockFloorMs = 0;
+  /** See `ClusterView.term`. */
+  lastTerm: { -readonly [Name in keyof Term]: Term[Name] } | null = null;
+  private readonly changed: () => void;
   private readonly replica: Replica;
   private readonly log: ClusterLog;
   private readonly encryption: Encryption;
@@ -49,7 +53,9 @@ export class Leadership {
   /** The oldest write: its monotonic time, its stored parts, and the running time of the last. */
   private oldest = { sentMs: Infinity, parts: 0, sinceMs: 0 };
 
-  constructor(replica: Replica, log: ClusterLog, encryption: Encryption) {
+  /** @param changed - Called when `lastTerm` has ended. */
+  constructor(replica: Replica, log: ClusterLog, encryption: Encryption, changed: () => void) {
+    this.changed = changed;
     this.replica = replica;
     this.log = log;
     this.encryption = encryption;
@@ -142,11 +148,13 @@ export class Leadership {
       throw new StrongroomError("SIDECAR_NEWER", detail);
     }
     if (replica.storageKeys.needed !== 0) refuseOldCopy(replica);
+    const after = replica.machine.appliedIndex;
     replica.proposer.restart();
     const ended = replica.role.takeOver();
     ended.catch(() => {});
     const purposes = await registerWriter(replica, encryption, leads);
     if (!leads()) return;
+    this.lastTerm = { after, hasEnded: false, last: null };
     replica.role.lead();
     await replica.role.reportDrop();
     await ended;
@@ -161,7 +169,18 @@ export class Leadership {
     this.term++;
     replica.role.follow(this.notLeader());
     await waitUntil(node, { pollMs }, () => applier.idle || this.ends);
+    this.endTerm();
     void this.settle(this.term).catch(() => {});
+  }
+
+  private endTerm(): void {
+    const { lastTerm } = this;
+    const { applier, proposer, machine, state } = this.replica;
+    if (lastTerm === null || lastTerm.hasEnded) return;
+    lastTerm.hasEnded = true;
+    const hasAll = applier.idle && !proposer.hasOpenOutcomes && state.haltedBy === null;
+    if (hasAll) lastTerm.last = machine.appliedIndex;
+    this.changed();
   }
 
   /** True if the clients of a write have waited too long for its outcome. */

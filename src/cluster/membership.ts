@@ -14,7 +14,7 @@
  * | follower               | none of these   | are relayed to the leader                    |
  *
  * A leader is stalled shortly after its lease has expired, or once a write has waited too long
- * (`cutOff`). Only the latter also makes `leads` false.
+ * (`isLogSilent`). Only the latter also makes `leads` false.
  *
  * Invariants:
  *
@@ -116,7 +116,7 @@ export class Membership implements ClusterRole {
   /** Null until the node is serving. */
   private rejoin: (() => Promise<void>) | null = null;
   /** True while the log is not responding. */
-  private cutOff = false;
+  private isLogSilent = false;
   /** When this leader noticed that its lease had expired, or null while the lease is valid. */
   private expiredMs: number | null = null;
   /** True from the expiry of the lease until the next renewal arrives. */
@@ -143,7 +143,7 @@ export class Membership implements ClusterRole {
     this.trust = trust;
     this.changed = changed;
     replica.state.onChange(changed);
-    this.leadership = new Leadership(replica, log, encryption);
+    this.leadership = new Leadership(replica, log, encryption, changed);
     log.deferElections(
       () =>
         this.isLeaving ||
@@ -274,7 +274,7 @@ export class Membership implements ClusterRole {
   tick(): void {
     const { node, engine } = this.replica;
     this.checkLog();
-    this.contact.tick();
+    if (this.contact.tick()) this.changed();
     this.unreached.tick();
     this.shareList();
     if (this.log.leads) this.checkLeader();
@@ -389,14 +389,14 @@ export class Membership implements ClusterRole {
     const waits = leadership.waitedMs > answerMsMax;
     const silent = leadership.isLate || (waits && !log.isRenewed && leadership.serves);
     // A full log still confirms reads, and new writes wait before they enter a batch.
-    const cutOff = silent && !log.space.isFull;
+    const isLogSilent = silent && !log.space.isFull;
     const isExpired = this.checkRenewal();
-    const hasChanged = cutOff !== this.cutOff || isExpired !== this.isExpired;
-    this.cutOff = cutOff;
+    const hasChanged = isLogSilent !== this.isLogSilent || isExpired !== this.isExpired;
+    this.isLogSilent = isLogSilent;
     this.isExpired = isExpired;
     // This must come first, because a client that gets an error continues with its next command.
     if (hasChanged) this.changed();
-    if (cutOff)
+    if (isLogSilent)
       replica.proposer.abandon(new StrongroomError("CLUSTER_NO_LEADER", "etcd is not responding"));
     else if (silent) replica.proposer.abandon();
   }
@@ -426,19 +426,26 @@ export class Membership implements ClusterRole {
 
   /** True while this node accepts writes. */
   get leads(): boolean {
-    return this.log.leads && this.replica.state.clientRefusal === null && !this.cutOff;
+    return this.log.leads && this.replica.state.clientRefusal === null && !this.isLogSilent;
   }
 
   /** See `ClusterView.isStalled`. */
   get isStalled(): boolean {
     return (
-      this.log.leads && this.replica.state.clientRefusal === null && (this.cutOff || this.isExpired)
+      this.log.leads &&
+      this.replica.state.clientRefusal === null &&
+      (this.isLogSilent || this.isExpired)
     );
   }
 
   /** See `ClusterView.isHandingOver`. */
   get isHandingOver(): boolean {
-    return this.log.leads && this.replica.state.clientRefusal !== null && !this.cutOff;
+    return this.log.leads && this.replica.state.clientRefusal !== null && !this.isLogSilent;
+  }
+
+  /** See `ClusterView.isCutOff`. A joining node has not looked for a leader yet. */
+  get isCutOff(): boolean {
+    return this.hasJoined && this.contact.isCutOff;
   }
 
   /** True while this node is applying log entries. */

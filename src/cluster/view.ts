@@ -16,6 +16,7 @@ import type {
   ClusterMembership,
   ClusterParts,
   GroupRemoval,
+  Term,
   UserDifference,
 } from "../replica/api/peer-api.ts";
 import { definePeerCall } from "../replica/api/peer-call.ts";
@@ -147,6 +148,12 @@ export class MemberView implements ClusterMembership {
   }
   get reachesLeader(): boolean {
     return this.membership?.contact.loss === null;
+  }
+  get isCutOff(): boolean {
+    return this.membership?.isCutOff === true;
+  }
+  get term(): Term | null {
+    return this.membership?.leadership.lastTerm ?? null;
   }
   get mayReadLocally(): boolean {
     return this.membership?.mayReadLocally === true;

@@ -452,6 +452,10 @@ export class GroupEngine implements Engine {
     return this.deps.status();
   }
 
+  get appliedIndex(): number {
+    return this.deps.machine.appliedIndex;
+  }
+
   get redisReplicas(): RedisReplicas | null {
     return this.deps.redisReplicas();
   }

@@ -200,6 +200,8 @@ export interface QueuedCommand {
   readonly logged?: Args;
   /** Writes exactly one reply. Never replicated. */
   readonly local: ((reply: Reply) => void) | null;
+  /** True if `local` runs even if the client has closed, because it belongs to the writes. */
+  readonly outlivesClient?: boolean;
   /** True if CLIENT TRACKING records the keys that this command reads. */
   readonly isNoted?: true;
   /** See `Engine.write`. */
@@ -635,6 +637,8 @@ interface EngineControl {
   /** Absent or null until the node is serving. */
   readonly redisReplicas?: RedisReplicas | null;
   status(): NodeStatus;
+  /** The last log entry that this node has applied completely. */
+  readonly appliedIndex: number;
   readonly statistics: EngineStatistics;
 
   /** Acknowledged writes can be non-durable only with `appendfsync everysec`. */

@@ -32,6 +32,15 @@ export interface NodeTrust extends PeerKeys {
   report(problem: StrongroomError): void;
 }
 
+/** One period in which this node has been the registered leader. */
+export interface Term {
+  /** The last log entry before the term. */
+  readonly after: number;
+  readonly hasEnded: boolean;
+  /** Its last entry. Null until it has ended, or if this node may not have applied that entry. */
+  readonly last: number | null;
+}
+
 /** The cluster as seen by the client-facing servers, which relay commands and report roles. */
 export interface ClusterView
   extends Pick<ClusterLog, "self" | "members" | "leader" | "leads" | "onChange" | "resign"> {
@@ -53,6 +62,13 @@ export interface ClusterView
   readonly isHandingOver: boolean;
   /** False if this node has gone 5 s without being such a leader or reaching one. */
   readonly reachesLeader: boolean;
+  /**
+   * True once `reachesLeader` has been false for a second, unless etcd is merely full. Clients that
+   * wait for events would then miss them, so the node closes them and accepts no new ones.
+   */
+  readonly isCutOff: boolean;
+  /** This node's current or last term. Null if its replica has not been the leader. */
+  readonly term: Term | null;
   /**
    * False while this node is waiting or loading a snapshot, and after a halt. The leader must then
    * run all commands, including those of READONLY clients.

@@ -296,7 +296,7 @@ export class BatchReplies implements BatchSink {
       const command = transaction.commands[transaction.next];
       if (isWrite(command.spec)) return;
       // Skip them for a closed client, which for example must no longer subscribe.
-      if (this.last?.closed !== false) continue;
+      if (this.last?.closed !== false && command.outlivesClient !== true) continue;
       this.watch.startInner(this.last, command.spec, command.args);
       this.guarded(() => runUnreplicated(command, reply, this.reader, this.last));
       this.watch.stop();

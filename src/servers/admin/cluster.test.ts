@@ -34,6 +34,8 @@ const cluster: ClusterMembership = {
   isStalled: false,
   isHandingOver: false,
   hasTakenOver: true,
+  isCutOff: false,
+  term: null,
   groups: null,
   machines: null,
   changeUsers: async () => false,

@@ -19,12 +19,17 @@ import type { ClusterAccess } from "../redis/cluster-api.ts";
 import type { Connection } from "../redis/connection/connection.ts";
 import { RedisServer } from "../redis/server/server.ts";
 import { FakeTransport } from "../redis/testing/fake.ts";
+import { localMessaging } from "../redis/testing/messaging.ts";
 import { nodeHost } from "./host.ts";
 
 const host = nodeHost((error) => expect.unreachable(String(error)));
 
 function serve({ node }: TestNode, dataServer?: RedisServer): RedisServer {
-  const calls = { publish() {}, async reportSubscriptions() {}, appliedBy: () => 0 };
+  const calls = {
+    messagingFor: localMessaging,
+    async reportSubscriptions() {},
+    appliedBy: () => 0,
+  };
   const cluster = node.cluster && ({ view: node.cluster, ...calls } as unknown as ClusterAccess);
   const settings = { port: 6379, "tls-auth-clients-user": "CN" } as const;
   const { engine } = node;
@@ -87,13 +92,13 @@ test("logins: a follower that is behind knows each change once it is acknowledge
   const { leader, server, stopApplying } = await openGroup();
   stopApplying();
   await setUser(leader, "app", "resetpass >new");
-  expect(await connect(server)("auth app old", "publish c m")).toBe("-WRONGPASS -NOAUTH");
-  await setUser(leader, "app", "resetpass >newer -publish");
-  expect(await connect(server)("hello 3 auth app newer", "publish c m")).toBe("%7 -NOPERM");
+  expect(await connect(server)("auth app old", "pubsub numpat")).toBe("-WRONGPASS -NOAUTH");
+  await setUser(leader, "app", "resetpass >newer -pubsub");
+  expect(await connect(server)("hello 3 auth app newer", "pubsub numpat")).toBe("%7 -NOPERM");
   await setUser(leader, "app", "off");
   expect(await connect(server, "app")("acl list")).toBe("-NOAUTH");
   await setUser(leader, "billing", "on &* +@all");
-  expect(await connect(server, "billing")("publish c m")).toBe(":0");
+  expect(await connect(server, "billing")("pubsub numpat")).toBe(":0");
 });
 
 test("logins: a first password also applies to new and reset connections there", async () => {
@@ -102,14 +107,14 @@ test("logins: a first password also applies to new and reset connections there",
   await earlier("ping");
   stopApplying();
   await setUser(leader, "default", ">admin");
-  expect(await earlier("publish c m", "reset", "ping")).toBe(":0 +RESET -NOAUTH");
+  expect(await earlier("pubsub numpat", "reset", "ping")).toBe(":0 +RESET -NOAUTH");
   const waiting = connect(server);
   for (const client of [() => connect(server), () => waiting]) {
     await setUser(leader, "default", "nopass");
     await pause(1000);
-    expect(await client()("publish c m")).toBe(":0");
+    expect(await client()("pubsub numpat")).toBe(":0");
     await setUser(leader, "default", ">admin");
-    expect(await client()("publish c m")).toBe("-NOAUTH");
+    expect(await client()("pubsub numpat")).toBe("-NOAUTH");
   }
 });
 
@@ -141,7 +146,7 @@ test("logins: a confirmed login outlives its password and its leader, even if id
   await setUser(leader, "app", "resetpass >new");
   await pause(1000);
   isolate();
-  expect(await client("get k", "publish c m")).toBe("$3000 :0");
+  expect(await client("get k", "pubsub numpat")).toBe("$3000 :0");
 });
 
 test("logins: a new password waits for a failover, and never gets WRONGPASS", async () => {
@@ -167,8 +172,8 @@ test("logins: a new certificate waits for a leader, and never gets NOAUTH", asyn
   const refused = connect(server, "billing");
   expect(await refused("hello 3", "multi")).toBe("-CLUSTERDOWN -CLUSTERDOWN");
   reconnect();
-  expect(await refused("publish c m"), "the rest of its transaction").toBe("closed");
-  expect(await client("hello 3", "publish c m")).toBe("%7 :0");
+  expect(await refused("pubsub numpat"), "the rest of its transaction").toBe("closed");
+  expect(await client("hello 3", "pubsub numpat")).toBe("%7 :0");
 });
 
 test("logins: only current users show that no password is configured", async () => {
@@ -184,12 +189,12 @@ test("logins: a deposed leader that has not noticed it confirms nothing", async 
   const { log } = replicaOf(leader);
   vi.spyOn(log, "mayRead", "get").mockReturnValue(false);
   const servers = [serve(leader), server];
-  const tryAll = () => Promise.all(servers.map((one) => connect(one, "app")("publish c m")));
+  const tryAll = () => Promise.all(servers.map((one) => connect(one, "app")("pubsub numpat")));
   expect(await tryAll()).toEqual([":0", ":0"]);
   const earlier = connect(servers[0], "app");
   await earlier("readonly", "multi", "readwrite", "auth admin");
   vi.spyOn(log, "barrier").mockReturnValue(new Promise(() => {}));
-  expect(await earlier("exec", "publish c m")).toBe("*2 -CLUSTERDOWN");
+  expect(await earlier("exec", "pubsub numpat")).toBe("*2 -CLUSTERDOWN");
   expect(await tryAll()).toEqual(["-CLUSTERDOWN", "-CLUSTERDOWN"]);
 });
 
@@ -202,13 +207,13 @@ test("logins: a connection does not pass to a new user of the same name", async 
   await setUser(leader, "app", "on >old ~* &* +@all");
   reconnect();
   await pause(1000);
-  expect(await deleted("publish c m")).toBe("closed");
+  expect(await deleted("pubsub numpat")).toBe("closed");
   // The follower now replays the deletion, which must not affect the new user.
   const successor = connect(server, "app");
   await successor("ping");
   apply();
   await pause(1000);
-  expect(await successor("publish c m")).toBe(":0");
+  expect(await successor("pubsub numpat")).toBe(":0");
 });
 
 test("logins: a follower that has caught up takes changes from its log again", async () => {
@@ -219,9 +224,9 @@ test("logins: a follower that has caught up takes changes from its log again", a
   await client("auth app new");
   cluster.peers.unreachable.add("b");
   apply();
-  await setUser(leader, "app", "-publish");
+  await setUser(leader, "app", "-pubsub");
   await inStep([leader, follower]);
-  expect(await client("publish c m")).toBe("-NOPERM");
+  expect(await client("pubsub numpat")).toBe("-NOPERM");
 });
 
 test("logins: the sentinel port starts no failover on the strength of old users", async () => {

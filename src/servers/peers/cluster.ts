@@ -3,6 +3,7 @@
  * @module
  */
 
+import { waitUntil } from "../../base/wait-until.ts";
 import { keepAliveTime } from "../../platform/process/scheduler.ts";
 import { resignCall, transferLeadership } from "../../replica/api/handover.ts";
 import type { ClusterMembership } from "../../replica/api/peer-api.ts";
@@ -11,14 +12,16 @@ import type { Peers } from "../../replica/api/peers.ts";
 import { liveOthers, type Member } from "../../storage/log/cluster-log.ts";
 import type {
   ClusterAccess,
-  MessageKind,
+  GroupMessaging,
   Relay,
   RelayEvents,
   RelayedSession,
 } from "../redis/cluster-api.ts";
 import { groupCalls } from "../redis/commands/peer-calls.ts";
+import type { ServerContext } from "../redis/context.ts";
 import type { RedisServer } from "../redis/server/server.ts";
 import type { PeerLink } from "./link.ts";
+import { GroupMessages } from "./messages/group-messages.ts";
 import { MonitorFeeds, monitorService } from "./monitor.ts";
 import type { PeerConnections } from "./network.ts";
 import { OtherNodeCalls } from "./other-nodes.ts";
@@ -29,11 +32,15 @@ import { OutgoingRelay, type RelayNetwork } from "./relay/outgoing.ts";
 import { serviceNumbers } from "./services.ts";
 import { SubscriptionReport, subscriptionsService } from "./subscriptions.ts";
 
+const drainWait = { pollMs: 5, deadlineMs: 2000 } as const;
+
 const appliedCall = definePeerCall(
   "applied",
   { idempotent: true },
   async ({ engine }: RedisServer) => engine.status().appliedIndex,
 );
+
+type Network = Pick<PeerConnections, "serve" | "linkTo" | "isBusy">;
 
 export class ClusterConnections implements ClusterAccess, RelayNetwork {
   readonly view: ClusterMembership;
@@ -41,7 +48,7 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
   noLeaderMs = Number.NEGATIVE_INFINITY;
   awaitedBytes = 0;
   readonly searching = new Set<OutgoingRelay>();
-  private readonly network: PeerConnections;
+  private readonly network: Network;
   private readonly peers: Peers;
   private readonly relays = new Set<OutgoingRelay>();
   /** By incarnation. */
@@ -51,11 +58,12 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
   private readonly reports = new Map<string, SubscriptionReport>();
   /** Null before `serve` and after `close`. */
   private server: RedisServer | null = null;
+  private messages: GroupMessages | null = null;
   private monitorFeeds: MonitorFeeds | null = null;
   /** Concurrent requests share one transfer, and with it the limit on elections. */
   private transfer: Promise<void> | null = null;
 
-  constructor(network: PeerConnections, view: ClusterMembership) {
+  constructor(network: Network, view: ClusterMembership) {
     this.network = network;
     this.peers = view.peers;
     this.view = view;
@@ -67,6 +75,13 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
       () => this.others,
       (member) => view.peers.atNode(member, appliedCall),
     );
+  }
+
+  messagingFor(server: ServerContext): GroupMessaging {
+    const connect = (member: Member) => this.connect(member);
+    this.messages = new GroupMessages({ server, view: this.view, connect });
+    this.network.serve(serviceNumbers.messages, this.messages.service);
+    return this.messages;
   }
 
   /** Offers this server's services to the other nodes. */
@@ -87,8 +102,7 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
   private update(): void {
     this.updateReports();
     for (const relay of [...this.relays]) relay.leaderChanged();
-    const members = [...this.others, ...this.beyond.map(({ member }) => member)];
-    const known = new Set(members.map(({ incarnation }) => incarnation));
+    const known = new Set(this.beyond.map(({ member }) => member.incarnation));
     for (const name of this.publishers.keys()) if (!known.has(name)) this.publishers.delete(name);
   }
 
@@ -140,16 +154,10 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
     this.relays.delete(relay);
   }
 
-  publish(kind: MessageKind, channel: string, message: Buffer): void {
-    for (const member of this.others)
-      this.publisher(member, () => this.connect(member)).send(kind, channel, message);
-    if (kind === "channels") this.publishBeyond(channel, message);
-  }
-
   publishBeyond(channel: string, message: Buffer): void {
+    if (this.view.groups === null) return;
     for (const { group, member } of this.beyond)
       this.publisher(member, () => this.network.linkTo({ ...member, group })).send(
-        "channels",
         channel,
         message,
       );
@@ -182,7 +190,13 @@ export class ClusterConnections implements ClusterAccess, RelayNetwork {
     return this.transfer;
   }
 
+  /** Call after a handover, so that the subscribers of the other nodes stay connected. */
+  async drain(): Promise<void> {
+    await waitUntil(keepAliveTime, drainWait, () => this.messages?.isDrained !== false);
+  }
+
   close(): void {
+    this.messages?.close();
     this.progress.close();
     this.server = null;
     this.updateReports();

@@ -1,4 +1,4 @@
-// Goal: the messages of another node reach every subscriber in order, however fast they arrive.
+// Goal: the messages of another group reach every subscriber in order, however fast they arrive.
 // @module-tag slow
 import { expect, test, vi } from "vitest";
 import { FakeServer } from "../redis/testing/fake.ts";
@@ -34,7 +34,7 @@ test("publish: a burst from another node takes turns, and loses no subscriber", 
   for (const client of crowd) client.call("SUBSCRIBE busy");
   const publisher = await publisherTo(server);
   const messages = Array.from({ length: 1000 }, (_, n) => `#${n}`);
-  for (const message of messages) publisher.send("channels", "busy", Buffer.from(message));
+  for (const message of messages) publisher.send("busy", Buffer.from(message));
   for (const { value } of turns.mock.results) await value;
   server.host.settle();
   expect(crowd[99].transport.sent().match(/#\d+/g)).toEqual(messages);

@@ -1,11 +1,9 @@
-// A message for subscribers: kind u8 (0 channel, 1 shard channel) | length of the name u32 | name |
-// message.
+// A message for subscribers: length of the name u32 | name | message.
 /**
- * Carries the messages of PUBLISH and SPUBLISH to the other nodes. As in Redis, messages are lost
- * if a node cannot be reached, and are ordered only per sender.
+ * Carries messages to the nodes of other groups. As in Redis Cluster, they are lost if a node
+ * cannot be reached, and are ordered only per sending group.
  * @module
  */
-import type { MessageKind } from "../redis/cluster-api.ts";
 import type { ServerContext } from "../redis/context.ts";
 import type { PeerLink } from "./link.ts";
 import { type Service, serviceNumbers } from "./services.ts";
@@ -13,7 +11,7 @@ import type { PeerStream, StreamEvents } from "./stream.ts";
 
 /** If more bytes than this are queued for a slow node, it misses the next messages. */
 const waitingBytesMax = 32 << 20;
-const headBytes = 5;
+const headBytes = 4;
 const nothing = Buffer.alloc(0);
 
 /** The messages to one other node. */
@@ -28,10 +26,9 @@ export class Publisher implements StreamEvents {
     this.connect = connect;
   }
 
-  send(kind: MessageKind, channel: string, message: Buffer): void {
+  send(channel: string, message: Buffer): void {
     const bytes = Buffer.allocUnsafe(headBytes + channel.length + message.length);
-    bytes[0] = kind === "channels" ? 0 : 1;
-    bytes.writeUInt32BE(channel.length, 1);
+    bytes.writeUInt32BE(channel.length);
     bytes.write(channel, headBytes, "latin1");
     message.copy(bytes, headBytes + channel.length);
     if (this.waitingBytes > waitingBytesMax) return;
@@ -82,9 +79,8 @@ export class Publisher implements StreamEvents {
 }
 
 function decode(bytes: Buffer) {
-  const end = headBytes + bytes.readUInt32BE(1);
+  const end = headBytes + bytes.readUInt32BE();
   return {
-    isShard: bytes[0] !== 0,
     channel: bytes.toString("latin1", headBytes, end),
     message: Buffer.from(bytes.subarray(end)),
     size: bytes.length,
@@ -92,7 +88,7 @@ function decode(bytes: Buffer) {
 }
 
 /**
- * Delivers messages from other nodes to this node's subscribers. A burst is spread over several
+ * Delivers messages from other groups to this node's subscribers. A burst is spread over several
  * turns, and the stream's window limits how many messages wait.
  */
 export function publishService(server: Pick<ServerContext, "pubsub" | "engine">): Service {
@@ -102,10 +98,9 @@ export function publishService(server: Pick<ServerContext, "pubsub" | "engine">)
     const deliver = (): void => {
       let count = 0;
       while (count < waiting.length && !pubsub.isTurnLong) {
-        const { isShard, channel, message, size } = waiting[count++];
+        const { channel, message, size } = waiting[count++];
         stream.consumed(size);
-        if (isShard) pubsub.publishShard(channel, message);
-        else pubsub.publish(channel, message);
+        pubsub.publish(channel, message);
       }
       waiting.splice(0, count);
       if (waiting.length > 0) void engine.nextTurn().then(deliver);

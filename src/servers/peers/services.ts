@@ -10,12 +10,14 @@ export const serviceNumbers = {
   snapshot: 4,
   /** The connection of a client to the leader. */
   relay: 5,
-  /** Messages for the subscribers of channels. */
+  /** Pub/Sub messages from another group. */
   publish: 6,
   /** Subscriber counts, for the other nodes of the group. */
   subscriptions: 17,
   /** The lines of MONITOR. */
   monitor: 18,
+  /** The Pub/Sub messages of a term, from its leader to a node of the same group. */
+  messages: 19,
 } as const;
 
 /** @returns the receiver of the stream's events. `request` is valid only during the call. */

@@ -8,6 +8,8 @@ import type { StrongroomError } from "../../base/errors.ts";
 import type { ClusterView } from "../../replica/api/peer-api.ts";
 import type { PeerCall } from "../../replica/api/peer-call.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
+import type { ParkedConnection } from "./connection-api.ts";
+import type { ServerContext } from "./context.ts";
 
 /** Describes how the reads of a caching client are tracked. See CLIENT TRACKING. */
 export interface TrackedReads {
@@ -104,6 +106,30 @@ export interface Relay {
 
 export type MessageKind = "channels" | "shardChannels";
 
+/**
+ * Puts the Pub/Sub messages of a group into one order. A method that returns false for a client
+ * calls `client.resume("messages")` later, and the client must then ask again.
+ */
+export interface GroupMessaging {
+  /** True while this node is the one that publishes. */
+  readonly isOpen: boolean;
+  /** Sends a message to all subscribers of the group. It has no effect unless `isOpen`. */
+  publish(kind: MessageKind, channel: string, message: Buffer): void;
+  /** False until a new leader is ready, and while a follower needs time to receive messages. */
+  mayPublish(client: ParkedConnection): boolean;
+  /**
+   * False until this node has delivered all messages that have been published so far, or has given
+   * up. A client that has resumed need not ask again.
+   */
+  catchUp(client: ParkedConnection): boolean;
+  /** False if a new subscriber could miss messages. */
+  readonly isReceiving: boolean;
+  /** Must be called when a client has subscribed. */
+  subscribed(): void;
+  /** Withholds the messages of an entry that has failed halfway. */
+  entryFailed(): void;
+}
+
 /** The outcomes of a call, by node id. A node that is still starting is in neither map. */
 export interface Answers<Result> {
   readonly results: ReadonlyMap<string, Result>;
@@ -136,11 +162,8 @@ export interface ClusterAccess {
   monitorOthers(): Promise<unknown>;
   /** Finds the leader and connects to it, then calls `opened` or `closed`. */
   relay(session: RelayedSession, events: RelayEvents): Relay;
-  /**
-   * Sends a message to the subscribers on all other nodes, or for a shard channel on those of this
-   * group. Does not wait for them.
-   */
-  publish(kind: MessageKind, channel: string, message: Buffer): void;
+  /** Called once, before the first client can connect. */
+  messagingFor(server: ServerContext): GroupMessaging;
   /** Sends a message to the subscribers on the nodes of all other groups. */
   publishBeyond(channel: string, message: Buffer): void;
   /** Resolves once the responsive nodes of the group count the current subscribers of this one. */

@@ -78,6 +78,8 @@ export type PauseReason =
   | "leader"
   /** The login is provisional, and the waiting command needs its confirmation. */
   | "login"
+  /** The waiting command must follow the group's Pub/Sub messages. See `GroupMessaging`. */
+  | "messages"
   /** A command is running asynchronously, or the connection has yielded to others. */
   | "promise"
   /** The same for a command like WAIT, which may never complete. */

@@ -19,7 +19,14 @@ import type { LiveSubscribers } from "../../state/commands/scripting/subscribers
 import type { Member } from "../../storage/log/cluster-log.ts";
 import type { AclFile } from "./acl-file.ts";
 import type { AclLog } from "./acl-log.ts";
-import type { ClientAddresses, ClientOrigin, ClusterAccess, TrackedReads } from "./cluster-api.ts";
+import type {
+  ClientAddresses,
+  ClientOrigin,
+  ClusterAccess,
+  GroupMessaging,
+  MessageKind,
+  TrackedReads,
+} from "./cluster-api.ts";
 import type { Engine, QueuedCommand, WaitEnd, WatchToken, WriteOutcome } from "./engine-api.ts";
 import type { Host } from "./host.ts";
 import type { Latency } from "./latency.ts";
@@ -376,6 +383,9 @@ export interface GroupSubscribers extends Subscriptions, LiveSubscribers {
   receivers(channel: string): number;
 }
 
+/** Only the node itself can publish on this channel. */
+export const switchChannel = "+switch-master";
+
 /** The subscribers on this node. */
 export interface PubSub {
   /**
@@ -387,7 +397,10 @@ export interface PubSub {
     message: Buffer,
     isMeant?: (client: ClientConnection) => boolean,
   ): number;
-  publishShard(channel: string, message: Buffer): number;
+  /** Like `publish`, for either kind of channel. */
+  deliver(kind: MessageKind, channel: string, message: Buffer): number;
+  /** True if there are no subscribers. */
+  readonly isEmpty: boolean;
   /**
    * True if messages have kept the node busy in this tick. A publisher that can wait must then do
    * so, because subscribers are disconnected if the work continues for too long.
@@ -523,6 +536,10 @@ export interface ServerContext {
     replicationEnded(client: ClientConnection, bytes: number, error: Error | null): void;
   };
   readonly pubsub: PubSub;
+  /** Null on a single node and on the sentinel port, where `pubsub` has all subscribers. */
+  readonly messages: GroupMessaging | null;
+  /** True once any client has sent READONLY. */
+  hasLocalReaders: boolean;
   readonly masterNames: MasterNames;
   readonly monitors: Set<ClientConnection | MonitorFeed>;
   readonly pause: PauseState;

@@ -34,7 +34,7 @@ interface Prefix {
 
 type Server = Pick<ServerContext, "clients" | "idBase" | "host" | "engine" | "cluster" | "entryOf">;
 
-const channel = "__redis__:invalidate";
+export const invalidationChannel = "__redis__:invalidate";
 
 /**
  * The table of read keys may use this fraction of the per-request memory limit, up to a maximum.
@@ -352,7 +352,7 @@ export class ClientTracking implements TrackingTable {
     target.reply.unmuted((out) => {
       out.push(target.protocol === 3 ? 2 : 3);
       out.bulkText(target.protocol === 3 ? "invalidate" : "message");
-      if (target.protocol === 2) out.bulkText(channel);
+      if (target.protocol === 2) out.bulkText(invalidationChannel);
       if (keys === null) out.nil();
       else writeKeys(out, keys);
     });

@@ -138,7 +138,12 @@ export class Protocols {
       case serviceNumbers.relay:
         return [this.json(session), ...c.list(c.below(4), message)];
       case serviceNumbers.publish:
-        return ["", `${byte(c.below(3))}${bigEndian(c.once(2) ? 1 : edge(c), 4)}cx`];
+        return ["", `${bigEndian(c.once(2) ? 1 : edge(c), 4)}cx`];
+      case serviceNumbers.messages:
+        return c.list(
+          1 + c.below(3),
+          () => `${byte(c.below(4))}\0\0${bigEndian(c.once(2) ? 0 : edge(c), 4)}`,
+        );
       case serviceNumbers.snapshot:
         return [this.json([1, [["a", "b"]]])];
       case serviceNumbers.call:

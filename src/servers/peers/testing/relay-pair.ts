@@ -8,6 +8,7 @@ import type { ClusterView } from "../../../replica/api/peer-api.ts";
 import type { Member } from "../../../storage/log/cluster-log.ts";
 import type { ClusterAccess } from "../../redis/cluster-api.ts";
 import { FakeServer } from "../../redis/testing/fake.ts";
+import { localMessaging } from "../../redis/testing/messaging.ts";
 import { OtherNodeCalls } from "../other-nodes.ts";
 import { relayService } from "../relay/incoming.ts";
 import { OutgoingRelay, type RelayNetwork } from "../relay/outgoing.ts";
@@ -31,6 +32,8 @@ class FakeView implements ClusterView {
   isHandingOver = false;
   readonly hasTakenOver = false;
   readonly reachesLeader = true;
+  readonly isCutOff = false;
+  readonly term = null;
   private readonly listeners: (() => void)[] = [];
 
   constructor(self: number) {
@@ -137,8 +140,8 @@ export class RelayPair {
         },
       }),
       monitorOthers: unused,
-      publish: () => {},
-      publishBeyond: unused,
+      messagingFor: localMessaging,
+      publishBeyond: () => {},
       appliedBy: () => 0,
       applied: unused,
       handOver: unused,

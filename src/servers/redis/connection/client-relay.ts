@@ -58,7 +58,7 @@ const collectedBytesMax = 64 * 1024;
  * reply that arrives together with the first message, and no leader would ever invalidate it.
  */
 const reminderMs = 500;
-/** Server commands that involve the data or the watches. */
+/** Server commands that involve the data, the watches or the order of messages. */
 const leaderCommands = new Set([
   "acl|deluser",
   "acl|load",
@@ -67,6 +67,8 @@ const leaderCommands = new Set([
   "ft.config|set",
   "memory|usage",
   "migrate",
+  "publish",
+  "spublish",
   "unwatch",
   "wait",
   "waitaof",

@@ -247,7 +247,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
     this.dispatch.relay?.close();
     if (kind === "blocked") this.unblock("closed");
     this.writer.close();
-    this.order.clear();
+    this.order.keepMessages();
     if (command !== null) detachBuffer(command.args.buffer);
     dropTransaction(this.session);
     this.input.clear();

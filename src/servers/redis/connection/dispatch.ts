@@ -17,7 +17,7 @@
  *
  * 1. Replies keep the order of their commands, and a read sees the connection's earlier writes but
  *    not its later ones. So a read behind a pending write runs inside `completed`, or waits for
- *    `order` if it may take long.
+ *    `order` if it may take long. PUBLISH is ordered in the same way.
  * 2. `order` counts exactly the requests that the engine has completed or will complete. A request
  *    is counted before it is submitted, because the engine may answer it during the call.
  * 3. A command is counted once in the statistics, however often it has waited.
@@ -38,6 +38,7 @@ import type { RespWriter } from "../../../resp/writer.ts";
 import { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
 import { arityFits, arityText, outOfMemory } from "../../../state/commands/errors.ts";
+import type { GroupMessaging } from "../cluster-api.ts";
 import type {
   ConnectionServer,
   ParkedConnection,
@@ -48,7 +49,7 @@ import type { TableEntry, Transaction } from "../context.ts";
 import type { Client, DiskWait, WatchToken, WriteOutcome } from "../engine-api.ts";
 import { showCommand } from "../monitor/monitor.ts";
 import { endCaching, notes } from "../tracking.ts";
-import { ClientRelay, type RelayedConnection } from "./client-relay.ts";
+import { ClientRelay, noLeader, type RelayedConnection } from "./client-relay.ts";
 import {
   execRefusal,
   isHttp,
@@ -70,6 +71,7 @@ import { needsConfirmation } from "./login.ts";
 import type { LookAhead } from "./look-ahead.ts";
 import { needsLostWatches, watchesLost } from "./lost-watches.ts";
 import type { ConnectionMemory } from "./memory.ts";
+import { followsMessages, isPublish, isSubscribe } from "./message-commands.ts";
 import { checkedAgain } from "./permissions.ts";
 import type { ReplyQueue, WaitingCommand } from "./reply-queue.ts";
 import { mayWaitLong, runRead } from "./run-read.ts";
@@ -123,6 +125,8 @@ export class Dispatcher {
   private sessionNeedsChecks = false;
   /** True if this node has confirmed its leadership since the current commands arrived. */
   private confirmed = false;
+  /** True if this node has delivered the messages from before the current commands arrived. */
+  private hasMessages = false;
   /** True if the current write has had its turn, and has since waited only to read. */
   private admitted = false;
   /** Reads are recorded for CLIENT TRACKING. */
@@ -181,6 +185,8 @@ export class Dispatcher {
     const isConfirmed = from === "confirmed";
     this.admitted = isConfirmed || from === "disk";
     if (isConfirmed) this.confirmed = true;
+    if (from === "messages" && command !== null)
+      this.hasMessages = followsMessages(command.entry, command.args, this.client.session);
     if (command !== null && refusal !== null) this.refuse(command.entry, refusal);
     else if (command !== null) this.performChecked(command.entry, command.args, from === "login");
     // A barrier is valid for only one command, because later ones may have arrived after it began.
@@ -191,7 +197,7 @@ export class Dispatcher {
 
   /** Called when the parser stops. Later commands need a new confirmation of the leadership. */
   expireConfirmation(): void {
-    this.confirmed = false;
+    this.confirmed = this.hasMessages = false;
   }
 
   /** Counts writes as answered, and writes the replies that were waiting for them. */
@@ -275,6 +281,7 @@ export class Dispatcher {
     else if (isLost && found.name === "exec") this.refuse(found, watchesLost);
     else if (transaction !== null && isQueued(found)) this.queue(transaction, found, args);
     else if (found.spec !== null) this.performData(found, args, session.db);
+    else if (isPublish(found)) this.performPublish(found, args);
     else this.performServer(found, args);
     if (transaction !== null && session.transaction === null) this.relay?.unwatch();
     if (this.skipping) this.endSkip();
@@ -367,9 +374,12 @@ export class Dispatcher {
     return diskWait.isWaiting ? "disk" : "called";
   }
 
-  /** If false, `readReady` is called later. It reads two clocks, so a pipeline checks once. */
-  private confirmLeadership(): boolean {
-    if (this.confirmed || this.client.session.localReads) return true;
+  /**
+   * If false, `readReady` is called later. It reads two clocks, so a pipeline checks once.
+   * @param publishes - True for a message, to which READONLY does not apply.
+   */
+  private confirmLeadership(publishes = false): boolean {
+    if (this.confirmed || (this.client.session.localReads && !publishes)) return true;
     this.confirmed = this.server.engine.mayRead(this.client);
     return this.confirmed;
   }
@@ -435,7 +445,8 @@ export class Dispatcher {
   private answerDue(): void {
     for (let item = this.order.nextReady(); item !== null; item = this.order.nextReady()) {
       if (item.recorded !== null) item.recorded.replay(this.client.writer);
-      else this.read(item.entry!, item.args!, item.db);
+      else if (item.entry!.spec !== null) this.read(item.entry!, item.args!, item.db);
+      else void this.server.run(this.client, item.entry!, item.args!, this.client.writer);
       this.order.timer.record(item.arrival);
     }
   }
@@ -477,8 +488,43 @@ export class Dispatcher {
     else this.acknowledge((reply) => reply.queued());
   }
 
+  /** Like a read, a message follows the earlier writes without holding up the later ones. */
+  private performPublish(entry: TableEntry, args: Args): void {
+    const { client, server, order } = this;
+    const mustWait = server.monitors.size > 0 || this.relay?.inFlight === true;
+    if (!order.idle && mustWait) client.waitWith("order", entry, args);
+    else if (server.messages?.mayPublish(client) === false)
+      client.waitWith("messages", entry, args);
+    else if (!this.confirmLeadership(true)) client.waitWith("barrier", entry, args);
+    else if (order.idle) {
+      entry.stats.calls++;
+      const pending = server.run(client, entry, args, client.writer);
+      if (pending !== null) client.awaitPromise(pending, false);
+    } else {
+      entry.stats.calls++;
+      order.deferRead(entry, copyArgs(args), client.session.db);
+      this.boundDeferred();
+    }
+  }
+
+  /** Makes a command of a subscriber, or an EXEC that publishes, wait. @returns false if it does. */
+  private passMessages(messages: GroupMessaging, entry: TableEntry, args: Args): boolean {
+    const { client } = this;
+    const { session } = client;
+    const publishes = entry.name === "exec" && session.transaction?.publishes === true;
+    if (!publishes && !followsMessages(entry, args, session)) return true;
+    if (!(publishes ? messages.mayPublish(client) : this.hasMessages || messages.catchUp(client))) {
+      client.waitWith("messages", entry, args);
+      return false;
+    }
+    if (!isSubscribe(entry) || messages.isReceiving) return true;
+    this.refuse(entry, noLeader);
+    return false;
+  }
+
   private performServer(entry: TableEntry, args: Args): void {
     const { client } = this;
+    const { messages } = this.server;
     const reads = isReadingExec(entry, client.session);
     const isWatched = entry.name === "exec" && client.session.watches.length > 0;
     const begins = entry.name === "multi" && client.session.transaction === null;
@@ -487,7 +533,8 @@ export class Dispatcher {
       client.waitWith("order", entry, args);
       return;
     }
-    if (reads && !this.confirmLeadership()) {
+    if (messages !== null && !this.passMessages(messages, entry, args)) return;
+    if (reads && !this.confirmLeadership(client.session.transaction?.publishes)) {
       client.waitWith("barrier", entry, args);
       return;
     }

@@ -31,7 +31,7 @@ export function waitingCommand(table: CommandTable, entry: TableEntry, args: Arg
   return { entry: table.byName(entry.name.split("|")[0]) ?? entry, args: whole };
 }
 
-/** A recorded reply, or a read that runs when it reaches the front of the queue. */
+/** A recorded reply, or a read or PUBLISH that runs when it reaches the front of the queue. */
 interface Deferred {
   /** The number of submissions that must complete before this item runs. */
   readonly after: number;
@@ -116,6 +116,13 @@ export class ReplyQueue {
     this.at++;
     if (this.at === this.deferred.length) this.clear();
     return item;
+  }
+
+  /** Called when the connection closes. Its writes still take effect, and so must its messages. */
+  keepMessages(): void {
+    const messages = this.deferred.slice(this.at).filter(({ entry }) => entry?.spec === null);
+    this.clear();
+    this.deferred = messages;
   }
 
   clear(): void {

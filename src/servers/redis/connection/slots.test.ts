@@ -7,6 +7,7 @@ import type { GroupSummary } from "../../../storage/log/cluster-groups.ts";
 import type { Member } from "../../../storage/log/cluster-log.ts";
 import type { ClusterAccess, Relay } from "../cluster-api.ts";
 import { FakeServer } from "../testing/fake.ts";
+import { localMessaging } from "../testing/messaging.ts";
 
 const member = (port: number): Member => ({
   incarnation: `i${port}`,
@@ -48,6 +49,8 @@ function serverWith({ settings = {}, leads = true, slots = "0-9999", hasLeader =
   const access = {
     view: view as unknown as ClusterView,
     relay: () => relay,
+    messagingFor: localMessaging,
+    publishBeyond: () => {},
   } as Partial<ClusterAccess>;
   const reportSubscriptions = async (): Promise<unknown> => null;
   const server = new FakeServer(settings, { ...access, reportSubscriptions } as ClusterAccess);

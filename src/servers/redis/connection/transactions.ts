@@ -11,6 +11,7 @@ import type { QueuedCommand } from "../engine-api.ts";
 import { showCommand } from "../monitor/monitor.ts";
 import { mayReplicate } from "./command-checks.ts";
 import { copyBytesOf } from "./memory.ts";
+import { isPublish } from "./message-commands.ts";
 import { permissionError } from "./permissions.ts";
 
 /** Maximum size of the arguments of one transaction. */
@@ -57,16 +58,18 @@ export function queueCommand(
   }
   if (entry.server?.answersLater?.(args, server))
     return "ERR Command not allowed inside a transaction";
-  transaction.local = true;
+  const outlivesClient = isPublish(entry);
+  if (!outlivesClient) transaction.local = true;
   if (mayReplicate(entry)) transaction.publishes = true;
   if (entry.name === "select") noteSelect(server, transaction, args);
   transaction.commands.push({
     spec: null,
     db: transaction.db,
     args,
+    outlivesClient,
     local: (reply) => {
       // An earlier command may have closed the connection, which must then not subscribe.
-      if (!server.clients.has(client.id)) return;
+      if (!server.clients.has(client.id) && !outlivesClient) return;
       entry.stats.calls++;
       const denied = permissionError(server, client, entry, args, "exec");
       const { localMs = 0 } = transaction;

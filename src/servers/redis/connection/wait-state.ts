@@ -19,6 +19,7 @@ const predecessors: Record<PauseReason, readonly WaitKind[]> = {
   "client-pause": ["running"],
   leader: ["running"],
   login: ["running"],
+  messages: ["running"],
   promise: ["running"],
   "unbounded-promise": ["running"],
   settled: ["promise", "unbounded-promise"],

@@ -1,24 +1,24 @@
 /**
- * Adjusts client connections when this node gains or loses leadership.
+ * Adjusts client connections when this node gains or loses leadership, or is cut off.
  * @module
  */
 
 import type { UserDirectory } from "../../../state/acl/directory.ts";
 import { User } from "../../../state/acl/user.ts";
-import { type ClusterAccess, countFollowers, type RelayedSession } from "../cluster-api.ts";
+import { countFollowers, type RelayedSession } from "../cluster-api.ts";
 import type { Connection } from "../connection/connection.ts";
 import { loseWatches } from "../connection/lost-watches.ts";
+import { isSentinelListener } from "../connection/message-commands.ts";
+import { subscriptions } from "../connection/session.ts";
 import type { Transport } from "../connection-api.ts";
-import type { TrackingTable } from "../context.ts";
+import type { ServerContext, TrackingTable } from "../context.ts";
 import type { Host } from "../host.ts";
 
 /** The parts of the server that depend on the leader. */
-interface LedServer {
-  readonly cluster: ClusterAccess | null;
+interface LedServer extends ServerContext {
   relays: boolean;
   readonly writers: { wake(): void };
   readonly clients: ReadonlyMap<number, Connection>;
-  readonly replicas: { readonly countMin: number; readonly lagMax: number };
 }
 
 /** Keeps `server.relays` up to date. */
@@ -27,20 +27,28 @@ export function followLeadership(server: LedServer): void {
   if (cluster === null) return;
   let wasLogging = false;
   let hadTerm = false;
-  let led = false;
+  let served = false;
+  let wasCutOff = false;
+  let readLocally = false;
   const update = (): void => {
-    const { leads, isStalled, isHandingOver } = cluster.view;
+    const { leads, isStalled, isHandingOver, isCutOff, mayReadLocally } = cluster.view;
     const steps: ((client: Connection) => void)[] = [];
     const isLogging = leads || isHandingOver;
     const hasTerm = leads || isStalled;
     if (wasLogging && !isLogging) steps.push(closeIfBlocked);
     if (hadTerm && !hasTerm) steps.push(dropWatches, isHandingOver ? drainRelay : closeRelay);
-    if (led && !leads) steps.push((client) => client.renewTracking());
+    // Once the lease has expired, another leader may change what these clients have cached.
+    const serves = leads && !isStalled;
+    if (served && !serves) steps.push(isStalled ? dropCache : (client) => client.renewTracking());
+    if (readLocally && !mayReadLocally) steps.push((client) => dropLocalCache(server, client));
+    if (isCutOff && !wasCutOff) steps.push((client) => closeIfWaiting(server, client));
     wasLogging = isLogging;
     hadTerm = hasTerm;
-    led = leads;
+    served = serves;
+    wasCutOff = isCutOff;
+    readLocally = mayReadLocally;
     // On a stalled leader, new commands wait for a leader, as they do on a follower.
-    server.relays = !leads || isStalled;
+    server.relays = !serves;
     for (const step of steps) for (const client of [...server.clients.values()]) step(client);
     server.writers.wake();
   };
@@ -57,6 +65,26 @@ export function lacksReplicas({ cluster, replicas }: LedServer): boolean {
 /** This node can no longer end the wait through the log, as a handover does. */
 function closeIfBlocked(client: Connection): void {
   if (client.blocked) client.kill();
+}
+
+function dropCache(client: Connection): void {
+  if (client.relayed && client.session.tracking !== null) client.changed(null);
+  else client.renewTracking();
+}
+
+/** This node no longer applies the log, so it would not notice changes to what it has served. */
+function dropLocalCache({ tracking }: ServerContext, client: Connection): void {
+  if (client.session.localReads) tracking.report(client, null);
+}
+
+/** A blocked, tracking or subscribed client takes silence to mean that nothing has happened. */
+function closeIfWaiting(server: ServerContext, client: Connection): void {
+  const { session } = client;
+  const isListening = subscriptions(session) > 0 && !isSentinelListener(session);
+  if (!isListening && session.tracking === null && !client.awaitsElement) return;
+  server.host.disconnected(client.address, "this node is cut off from its group");
+  client.flush();
+  client.kill();
 }
 
 function dropWatches({ session }: Connection): void {

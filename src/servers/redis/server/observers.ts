@@ -12,8 +12,9 @@ import { classesIn } from "../config/kinds.ts";
 import { presentSlotError, slotTableOf } from "../connection/slots.ts";
 import type { ConnectionServer } from "../connection-api.ts";
 import type { ClientConnection, TableEntry } from "../context.ts";
-import type { Client, Engine, EngineObserver, ScriptMessage } from "../engine-api.ts";
+import type { Client, Engine, EngineObserver } from "../engine-api.ts";
 import { showOfScript } from "../monitor/monitor.ts";
+import { publishInGroup, publishToAll } from "../publishing.ts";
 import type { ClientTracking } from "../tracking.ts";
 import { applyUserChange } from "./user-changes.ts";
 
@@ -35,7 +36,10 @@ export function serverObserver(server: ObservingServer): EngineObserver {
   return {
     ...(renames.isEmpty ? {} : { renames }),
     ready: () => server.writers.wake(),
-    entryFailed: () => server.discardOutput(),
+    entryFailed() {
+      server.discardOutput();
+      server.messages?.entryFailed();
+    },
     hold: (commands) => (commands === "all" ? holdClients(server) : server.pause.hold(commands)),
     replaced(engine) {
       server.engine = engine;
@@ -59,7 +63,10 @@ export function serverObserver(server: ObservingServer): EngineObserver {
       if (error !== null) server.countError(entry, error);
     },
     subscribers: server.pubsub.group,
-    scriptPublished: (message) => publish(server, message),
+    scriptPublished({ channel, message, isShard }) {
+      const kind = isShard ? "shardChannels" : "channels";
+      publishToAll(server, kind, channel.toString("latin1"), message);
+    },
   };
 }
 
@@ -94,21 +101,24 @@ function endMovedSubscriptions({ clients, pubsub }: ConnectionServer, owned: Uin
 const itemBytesMax = 64 << 20;
 
 /** Publishes the keyspace events of a `notify-keyspace-events` value. */
-export function keyEventObserver({ pubsub }: ConnectionServer, value: string): EngineObserver {
+export function keyEventObserver(server: ConnectionServer, value: string): EngineObserver {
+  const publish = (channel: string, message: Buffer): void =>
+    publishInGroup(server, "channels", channel, message);
   const byKey = value.includes("K");
   const byEvent = value.includes("E");
   return {
     keyEventClasses: classesIn(value),
     keyEvent(database, event, key, fields) {
+      if (server.messages?.isOpen === false) return;
       const name = key.toString("latin1");
-      if (byKey) pubsub.publish(`__keyspace@${database}__:${name}`, Buffer.from(event));
-      if (byEvent) pubsub.publish(`__keyevent@${database}__:${event}`, key);
+      if (byKey) publish(`__keyspace@${database}__:${name}`, Buffer.from(event));
+      if (byEvent) publish(`__keyevent@${database}__:${event}`, key);
       if (fields.length === 0) return;
       const list = Buffer.concat(
         fields.flatMap((field, n) => [counted(n > 0 ? "," : "", field), field]),
       );
-      const send = (kind: string, channel: string, ...parts: Buffer[]): unknown =>
-        pubsub.publish(`__subkey${kind}@${database}__:${channel}`, Buffer.concat(parts));
+      const send = (kind: string, channel: string, ...parts: Buffer[]): void =>
+        publish(`__subkey${kind}@${database}__:${channel}`, Buffer.concat(parts));
       if (value.includes("S")) send("space", name, Buffer.from(`${event}|`), list);
       if (value.includes("T")) send("event", event, counted("", key), key, Buffer.from("|"), list);
       // A line break separates the key from the field.
@@ -122,19 +132,6 @@ export function keyEventObserver({ pubsub }: ConnectionServer, value: string): E
 
 /** The length prefix of a name in field events. */
 const counted = (before: string, { length }: Buffer): Buffer => Buffer.from(`${before}${length}:`);
-
-/**
- * Each node runs every script, so it serves its own subscribers. The leader notifies the other
- * groups.
- */
-function publish(server: ConnectionServer, { channel, message, isShard }: ScriptMessage): void {
-  const name = channel.toString("latin1");
-  if (isShard) server.pubsub.publishShard(name, message);
-  else {
-    server.pubsub.publish(name, message);
-    if (server.cluster?.view.leads === true) server.cluster.publishBeyond(name, message);
-  }
-}
 
 /**
  * Pauses all clients during a slot migration. @returns a function that ends the pause, which must

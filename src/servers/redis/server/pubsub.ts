@@ -10,10 +10,16 @@ import { longNameBytesMax, longNamesMax, shortNameBytesMax } from "../../../base
 import type { Reply } from "../../../resp/reply.ts";
 import { globMatches } from "../../../state/commands/glob.ts";
 import { nameOverheadBytes } from "../client-eviction.ts";
-import type { ClientConnection, PubSub, ServerContext, SubscriptionKind } from "../context.ts";
+import type { MessageKind } from "../cluster-api.ts";
+import {
+  type ClientConnection,
+  type PubSub,
+  type ServerContext,
+  type SubscriptionKind,
+  switchChannel,
+} from "../context.ts";
 import { deliverTo } from "../delivery.ts";
 import { PatternIndex } from "./pattern-index.ts";
-import { switchChannel } from "./sentinel.ts";
 import { SubscriberCounts } from "./subscriber-counts.ts";
 
 type Listeners = Map<string, Set<ClientConnection>>;
@@ -92,7 +98,7 @@ export class PubSubChannels implements PubSub {
   publish(channel: string, message: Buffer, isMeant?: Audience): number {
     // Sentinel clients send their password to the address in such a message.
     if (channel === switchChannel && isMeant === undefined) return 0;
-    let count = this.deliver("channels", "message", channel, message, isMeant);
+    let count = this.sendOn("channels", "message", channel, message, isMeant);
     if (this.patternCount === 0) return count;
     const name = latin1(channel);
     for (const pattern of this.matching(channel, name)) {
@@ -178,11 +184,12 @@ export class PubSubChannels implements PubSub {
     return this.longNames + added.length <= longNamesMax;
   }
 
-  publishShard(channel: string, message: Buffer): number {
-    return this.deliver("shardChannels", "smessage", channel, message);
+  deliver(kind: MessageKind, channel: string, message: Buffer): number {
+    if (kind === "channels") return this.publish(channel, message);
+    return this.sendOn(kind, "smessage", channel, message);
   }
 
-  private deliver(
+  private sendOn(
     kind: SubscriptionKind,
     word: string,
     channel: string,
@@ -248,6 +255,11 @@ export class PubSubChannels implements PubSub {
 
   count(kind: SubscriptionKind, name: string): number {
     return this.listeners[kind].get(name)?.size ?? 0;
+  }
+
+  get isEmpty(): boolean {
+    const { channels, patterns, shardChannels } = this.listeners;
+    return channels.size + patterns.size + shardChannels.size === 0;
   }
 
   get patternCount(): number {

@@ -7,10 +7,12 @@ import { splitAddress } from "../../../base/address.ts";
 import { UserDirectory } from "../../../state/acl/directory.ts";
 import type { Member } from "../../../storage/log/cluster-log.ts";
 import { addressOf, type ClientAddresses, usesTls } from "../cluster-api.ts";
-import type { ClientConnection, MasterNames, ServerContext } from "../context.ts";
-
-/** Only the node itself can publish here. */
-export const switchChannel = "+switch-master";
+import {
+  type ClientConnection,
+  type MasterNames,
+  type ServerContext,
+  switchChannel,
+} from "../context.ts";
 
 /** The limits on the names that clients have asked for. */
 const askedMax = 16;

@@ -26,7 +26,7 @@ import { AclLog, noRefusals } from "../acl-log.ts";
 import { ClientAudit, type PendingAudit } from "../audit.ts";
 import { ClientEviction } from "../client-eviction.ts";
 import { idBaseOf } from "../client-ids.ts";
-import type { ClusterAccess } from "../cluster-api.ts";
+import type { ClusterAccess, GroupMessaging } from "../cluster-api.ts";
 import { serverCommands } from "../commands/index.ts";
 import { sentinelPortCommands } from "../commands/sentinel-port.ts";
 import type { ServerOptions } from "../config/options.ts";
@@ -130,6 +130,8 @@ export class RedisServer implements ConnectionServer {
   readonly prefetch: PipelinePrefetch;
   readonly audit: ClientAudit;
   readonly pubsub: PubSubChannels;
+  readonly messages: GroupMessaging | null;
+  hasLocalReaders = false;
   readonly masterNames = new SentinelNames();
   readonly monitors = new Set<ClientConnection | MonitorFeed>();
   readonly pause: ClientPause;
@@ -187,6 +189,7 @@ export class RedisServer implements ConnectionServer {
     this.idBase = isSentinel ? 0 : idBaseOf(this);
     this.readLatency = new ReadLatency(options.host.clock);
     this.pubsub = new PubSubChannels(this);
+    this.messages = isSentinel ? null : (this.cluster?.messagingFor(this) ?? null);
     const { totalMemoryBytes } = options.host.processStats();
     const temporaryMax = isSentinel ? sentinelBytesMax : options.engine.memoryLimits.temporaryMax;
     this.totalOutput = new TotalOutput(

@@ -13,9 +13,8 @@ import {
   type SubscribersByChannel,
 } from "../../../state/commands/scripting/subscribers.ts";
 import { nameOverheadBytes } from "../client-eviction.ts";
-import type { GroupSubscribers, SubscriptionKind } from "../context.ts";
+import { type GroupSubscribers, type SubscriptionKind, switchChannel } from "../context.ts";
 import { PatternIndex } from "./pattern-index.ts";
-import { switchChannel } from "./sentinel.ts";
 
 /** If there are at most this many channels, each script is told about all of them. */
 const unnamedMax = 8;

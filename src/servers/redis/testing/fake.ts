@@ -91,6 +91,7 @@ export class FakeEngine implements Engine {
     sampling: false,
     monitoring: false,
   };
+  appliedIndex = 0;
   lastCheckpointMs = 0;
   timeMs = 1_700_000_000_000;
   checkpointing = false;

@@ -11,7 +11,8 @@ export const readonly = command({
   group: "cluster",
   since: "3.0.0",
   summary: "Lets this connection read local data, which may be stale",
-  run: ({ client, reply }) => {
+  run: ({ server, client, reply }) => {
+    server.hasLocalReaders = true;
     client.session.localReads = true;
     client.session.countingLeader = null;
     reply.ok();

@@ -4,35 +4,31 @@
  * of EXEC.
  * @module
  */
+import { CommandError } from "../../../../state/keyspace/errors.ts";
 import type { MessageKind } from "../../cluster-api.ts";
+import { noLeader } from "../../connection/client-relay.ts";
 import { subscriptions } from "../../connection/session.ts";
-import type { Call, ServerContext } from "../../context.ts";
+import type { Call } from "../../context.ts";
+import { publishToAll } from "../../publishing.ts";
 import { command } from "../define.ts";
 
 const flags = ["pubsub", "loading", "stale", "fast"];
 
-/** @returns the number of recipients on this node. */
-function deliver(server: ServerContext, kind: MessageKind, channel: string, message: Buffer) {
-  const { pubsub, cluster } = server;
-  const count =
-    kind === "channels" ? pubsub.publish(channel, message) : pubsub.publishShard(channel, message);
-  cluster?.publish(kind, channel, message);
-  return count;
-}
-
 function send({ server, client, args, reply, isQueued }: Call, kind: MessageKind): void {
   const channel = args.text(0);
   const message = Buffer.from(args.bytes(1));
-  const { pubsub, engine, cluster } = server;
+  const { pubsub, engine, messages } = server;
+  // The command has waited for an earlier write, and this node has been deposed in the meantime.
+  if (messages?.isOpen === false) throw new CommandError(noLeader);
   const isImmediate = !isQueued && subscriptions(client.session) === 0;
-  if (isImmediate && cluster === null) {
-    reply.integer(deliver(server, kind, channel, message));
+  if (isImmediate && messages === null) {
+    reply.integer(pubsub.deliver(kind, channel, message));
     return;
   }
-  const counts = cluster === null ? pubsub : pubsub.group;
+  const counts = messages === null ? pubsub : pubsub.group;
   reply.integer(kind === "channels" ? counts.receivers(channel) : counts.count(kind, channel));
-  if (isImmediate) deliver(server, kind, channel, message);
-  else engine.afterTransaction(() => deliver(server, kind, channel, message));
+  if (isImmediate) publishToAll(server, kind, channel, message);
+  else engine.afterTransaction(() => publishToAll(server, kind, channel, message));
 }
 
 export const publish = command({

@@ -72,6 +72,7 @@ function join(word: string, kind: SubscriptionKind, syntax: string): ServerComma
         server.pubsub.subscribe(client, kind, name);
         confirm(call, word, kind, name);
       }
+      server.messages?.subscribed();
       client.refresh();
     },
   });

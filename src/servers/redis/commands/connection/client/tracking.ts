@@ -8,6 +8,7 @@ import { shortNameBytesMax } from "../../../../../base/long-names.ts";
 import { syntaxError } from "../../../../../state/commands/errors.ts";
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
 import { clientWithId } from "../../../client-ids.ts";
+import { noLeader } from "../../../connection/client-relay.ts";
 import type { Call, Tracking } from "../../../context.ts";
 import { command, sessionFlags } from "../../define.ts";
 
@@ -90,6 +91,7 @@ function enable(call: Call): void {
   const { server, client } = call;
   const old = client.session.tracking;
   const options = optionsOf(call);
+  if (server.cluster?.view.isCutOff === true) throw new CommandError(noLeader);
   const mode = modeOf(options, old);
   const known = old?.prefixes ?? [];
   const isLong = options.prefixes.some(({ length }) => length > shortNameBytesMax);

@@ -1,0 +1,40 @@
+/**
+ * The commands that send messages, and those whose replies must follow the messages that were
+ * published before them. In a cluster, both may have to wait for `GroupMessaging`.
+ * @module
+ */
+import type { Args } from "../../../state/commands/args.ts";
+import { type Session, switchChannel, type TableEntry } from "../context.ts";
+import { subscriptions } from "./session.ts";
+
+const joining = new Set(["subscribe", "psubscribe", "ssubscribe"]);
+const leaving = new Set(["unsubscribe", "punsubscribe", "sunsubscribe"]);
+
+/** True for PUBLISH and SPUBLISH, which change neither the data nor the session. */
+export const isPublish = ({ name }: TableEntry): boolean =>
+  name === "publish" || name === "spublish";
+
+export const isSubscribe = ({ name }: TableEntry): boolean => joining.has(name);
+
+/**
+ * True for a Sentinel client that listens for failovers, which it must do without a leader.
+ * @param added - The channels of a SUBSCRIBE that has not run yet.
+ */
+export function isSentinelListener(session: Session, added: readonly string[] = []): boolean {
+  const { channels } = session;
+  if (!channels.has(switchChannel) && !added.includes(switchChannel)) return false;
+  const areEvents = [...channels, ...added].every((name) => /^[+-]/.test(name));
+  return areEvents && subscriptions(session) === channels.size;
+}
+
+/** True if the client must have received all earlier messages before this command runs. */
+export function followsMessages(entry: TableEntry, args: Args, session: Session): boolean {
+  const { name } = entry;
+  if (name === "subscribe") {
+    const added = Array.from({ length: args.count }, (_, n) => args.beginning(n, 64));
+    return !isSentinelListener(session, added);
+  }
+  if (joining.has(name)) return true;
+  if (subscriptions(session) === 0 || (name !== "ping" && !leaving.has(name))) return false;
+  return !isSentinelListener(session);
+}
