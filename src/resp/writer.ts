@@ -72,12 +72,15 @@ export class RespWriter implements Reply, ChunkHolder {
     this.silent = muted || this.shut;
   }
 
+  /** True in the middle of a forwarded reply. */
+  isCut = false;
+  /** The size of the messages that wait for the end of that reply. */
+  delayedBytes = 0;
+
   private silent = false;
   private shut = false;
   private mayRefuse = false;
-  /** True in the middle of a forwarded reply. */
-  private isCut = false;
-  private readonly delayed: ((reply: Reply) => void)[] = [];
+  private readonly delayed: Buffer[] = [];
 
   private readonly pool: BufferPool;
   private readonly guard: OutputGuard | null;
@@ -186,6 +189,7 @@ export class RespWriter implements Reply, ChunkHolder {
   /** Discards all pending and future output. */
   close(): void {
     this.shut = this.silent = true;
+    this.delayed.length = this.delayedBytes = 0;
     this.clear();
   }
 
@@ -321,7 +325,7 @@ export class RespWriter implements Reply, ChunkHolder {
 
   unmuted(write: (reply: Reply) => void): void {
     if (this.isCut) {
-      this.delayed.push(write);
+      this.delay(write);
       return;
     }
     const { muted } = this;
@@ -331,6 +335,17 @@ export class RespWriter implements Reply, ChunkHolder {
     this.mayRefuse = mayRefuse;
     this.muted = muted;
   }
+
+  /** Encodes the message now, because `write` may refer to buffers that are reused. */
+  private delay(write: (reply: Reply) => void): void {
+    if (this.shut) return;
+    const writer = new RespWriter(this.pool);
+    writer.resp3 = this.resp3;
+    write(writer);
+    this.delayedBytes += writer.pending;
+    this.delayed.push(writer.take());
+  }
+
   push(count: number): void {
     this.line(this.resp3 ? 62 : 42, count);
   }
@@ -369,7 +384,15 @@ export class RespWriter implements Reply, ChunkHolder {
   forward(replies: Uint8Array, isWhole: boolean): void {
     this.copy(replies, 0, replies.length);
     this.isCut = !isWhole;
-    if (isWhole) for (const write of this.delayed.splice(0)) this.unmuted(write);
+    if (isWhole && this.delayed.length > 0) this.writeDelayed();
+  }
+
+  private writeDelayed(): void {
+    const messages = this.delayed.splice(0);
+    this.delayedBytes = 0;
+    this.unmuted(() => {
+      for (const message of messages) this.copy(message, 0, message.length);
+    });
   }
 
   /** Writes complete replies that are already in protocol format. */

@@ -99,7 +99,7 @@ test("the output of many streams waits outside the socket, and all of it arrives
     const pieces = new Pieces(Buffer.alloc(0));
     const writable = (): void => pieces.send(stream);
     const stream = link.open(serviceNumbers.relay, key, { message, writable, closed() {} });
-    if (!pieces.sendNow(stream, output, true)) pieces.add(output);
+    if (!pieces.sendNow(stream, output, true)) pieces.add(output, true);
     writable();
     waiting += pieces.bytes;
   }

@@ -144,8 +144,10 @@ class IncomingRelay implements Transport, StreamEvents {
   private readonly take = (chunk: Chunk, from: number, to: number): void => {
     const bytes = chunk.buffer.subarray(from, to);
     this.untaken -= bytes.length;
-    if (!this.unsent.sendNow(this.stream, bytes, this.untaken === 0))
-      this.unsent.add(Buffer.from(bytes));
+    // A former leader passes on the next leader's replies, of which it may have only a part.
+    const isWhole = this.untaken === 0 && !this.connection.writer.isCut;
+    if (!this.unsent.sendNow(this.stream, bytes, isWhole))
+      this.unsent.add(Buffer.from(bytes), isWhole);
     this.server.buffers.give(chunk);
   };
 

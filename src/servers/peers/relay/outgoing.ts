@@ -174,7 +174,7 @@ export class OutgoingRelay implements Relay, StreamEvents {
   send(commands: Buffer): void {
     if (!this.ended) this.setAwaited(this.awaitedBytes + commands.length);
     if (this.stream !== null && this.commands.sendNow(this.stream, commands, true)) return;
-    this.commands.add(commands);
+    this.commands.add(commands, true);
     if (this.stream !== null) this.commands.send(this.stream);
   }
 

@@ -13,32 +13,34 @@ export class Pieces {
   sent = 0;
   private readonly head: Uint8Array;
   private readonly partHead: Uint8Array;
-  private waiting: Buffer[] = [];
+  private readonly waiting: { bytes: Buffer; readonly isWhole: boolean }[] = [];
 
   /**
-   * @param head - The prefix of each message.
-   * @param partHead - The prefix of a message when more bytes are already queued behind it.
+   * @param head - The prefix of a message that ends where a command or a reply ends.
+   * @param partHead - The prefix of every other message.
    */
   constructor(head: Uint8Array, partHead = head) {
     this.head = head;
     this.partHead = partHead;
   }
 
-  /** @param bytes - Must not be modified afterwards. */
-  add(bytes: Buffer): void {
-    this.waiting.push(bytes);
+  /**
+   * @param bytes - Must not be modified afterwards.
+   * @param isWhole - False if they may end in the middle of a reply.
+   */
+  add(bytes: Buffer, isWhole: boolean): void {
+    this.waiting.push({ bytes, isWhole });
     this.bytes += bytes.length;
   }
 
   /**
    * Sends one piece without keeping a reference to it, if nothing has to wait.
-   * @param isLast - False if more bytes follow at once.
    * @returns false if the caller must use `add`.
    */
-  sendNow(stream: PeerStream, bytes: Buffer, isLast: boolean): boolean {
+  sendNow(stream: PeerStream, bytes: Buffer, isWhole: boolean): boolean {
     if (this.bytes > 0 || stream.congested || bytes.length >= longBytes) return false;
     if (stream.awaitsLink()) return false;
-    stream.send(isLast ? this.head : this.partHead, bytes);
+    stream.send(isWhole ? this.head : this.partHead, bytes);
     this.sent++;
     return true;
   }
@@ -47,12 +49,13 @@ export class Pieces {
   send(stream: PeerStream): void {
     for (let next = this.waiting[0]; next !== undefined; next = this.waiting[0]) {
       if (stream.congested || stream.awaitsLink()) return;
-      const piece = next.subarray(0, pieceBytesMax);
+      const piece = next.bytes.subarray(0, pieceBytesMax);
+      const isLast = piece.length === next.bytes.length;
       this.bytes -= piece.length;
-      stream.send(this.bytes > 0 ? this.partHead : this.head, piece);
+      stream.send(isLast && next.isWhole ? this.head : this.partHead, piece);
       this.sent++;
-      if (piece.length === next.length) this.waiting.shift();
-      else this.waiting[0] = next.subarray(pieceBytesMax);
+      if (isLast) this.waiting.shift();
+      else next.bytes = next.bytes.subarray(pieceBytesMax);
     }
   }
 }

@@ -127,6 +127,11 @@ export class ClientRelay implements RelayEvents {
     return this.relay?.unsentBytes ?? 0;
   }
 
+  /** True if the leader may hold back further replies until `drained` is called. */
+  get throttlesLeader(): boolean {
+    return this.inFlight && this.unread > 0;
+  }
+
   /** True if the leader has to run the command. RESET also ends the session there. */
   needs(entry: TableEntry, args: Args): boolean {
     if (entry.name === "reset" && !this.inFlight) this.close();
@@ -359,7 +364,7 @@ export class ClientRelay implements RelayEvents {
     this.wake();
   }
 
-  /** Called when the client has read all replies. */
+  /** Called when the connection has room for more replies. */
   drained(): void {
     const { unread } = this;
     this.unread = 0;

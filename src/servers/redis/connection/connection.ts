@@ -3,7 +3,11 @@
  * `dispatch.ts` runs the commands and `output.ts` sends the replies. Hazard: a client that sends
  * faster than it is served, or never reads, would exhaust memory. The connection then stops
  * parsing, and its socket stops reading. While the client does not read its replies, the socket
- * keeps reading, up to a limit.
+ * keeps reading, up to a limit, because many clients send a whole pipeline before they read.
+ *
+ * Such a client costs as much memory in replies as in commands. While its unread replies are larger
+ * than its waiting input, the connection only reads. Otherwise it produces more replies, by running
+ * commands or by accepting the replies that the leader has for it.
  * @module
  */
 
@@ -191,7 +195,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
     this.totals.inputBytes += end - start;
     this.server.refreshClock();
     this.activeMs = this.server.nowMs;
-    if (this.wait.kind === "output" || this.readingPaused || this.input.bytes > 0) {
+    if (this.awaitsReader || this.readingPaused || this.input.bytes > 0) {
       this.hold(chunk, start, end);
       return;
     }
@@ -213,8 +217,30 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
     this.input.add(chunk, start, end);
     if (this.input.bytes + this.parser.pendingBytes > Math.min(waitingBytesMax, queryBytesMax))
       this.memory.disconnectForInput();
-    else if (this.transport.unsentBytes <= this.input.bytes) this.resume("output");
+    else if (this.transport.unsentBytes <= this.input.bytes) this.acceptReplies();
+    if (!this.closed && !this.needsInput) this.pauseReading();
     this.memory.count(this.wait, this.dispatch.relay);
+  }
+
+  private acceptReplies(): void {
+    this.dispatch.relay?.drained();
+    this.resume("output");
+  }
+
+  /** True if the wait ends only if the client reads its replies, or sends more input. */
+  private get awaitsReader(): boolean {
+    const { wait, dispatch } = this;
+    return (
+      wait.kind === "output" || (wait.awaitsReplies && dispatch.relay?.throttlesLeader === true)
+    );
+  }
+
+  /** True if the socket must read, if only to notice that a blocked client has left. */
+  private get needsInput(): boolean {
+    const { wait, parser, input } = this;
+    if (wait.isRunning || this.awaitsReader) return true;
+    if (!wait.isUnbounded && !this.waitsToBlock) return false;
+    return input.hasEnded || parser.pendingBytes + input.bytes <= blockedBytesMax;
   }
 
   /** Called by the server at the end of a tick. */
@@ -224,9 +250,8 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
 
   /** Called when the socket has sent all bytes. */
   drained(): void {
-    this.dispatch.relay?.drained();
     this.session.replica?.drained();
-    this.resume("output");
+    this.acceptReplies();
   }
 
   changed(keys: readonly string[] | null): void {
@@ -236,7 +261,9 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
   forward(replies: Buffer, isWhole: boolean): boolean {
     this.writer.forward(replies, isWhole);
     this.wake();
-    return this.transport.unsentBytes === 0;
+    if (this.transport.unsentBytes <= this.input.bytes) return true;
+    if (this.wait.awaitsReplies) this.resumeReading();
+    return false;
   }
 
   /** Called when the socket has closed. */
@@ -377,10 +404,10 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
     return this.wait.hasEnded;
   }
 
-  /** Called when the client has closed its side. Commands behind unread replies still run. */
+  /** Called when the client has closed its side. Commands behind earlier replies still run. */
   inputEnded(): void {
     this.input.hasEnded = true;
-    if (this.wait.kind !== "output") this.closeAfterReplies();
+    if (!this.wait.precedesCommands) this.closeAfterReplies();
   }
 
   closeAfterReplies(): void {
@@ -442,18 +469,19 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
       if (this.wait.command !== null || this.wait.kind === "leader") parser.forget();
       ahead.announcedTo = 0;
     }
-    const endsWithClient = this.wait.isUnbounded || this.waitsToBlock;
-    const watchesSocket = endsWithClient && parser.pendingBytes <= blockedBytesMax;
-    if (!this.wait.awaitsClient && !watchesSocket) this.pauseReading();
-    else if (parser.error !== null) {
+    if (!this.needsInput) this.pauseReading();
+    else if (parser.error !== null && !this.wait.precedesCommands) {
       dispatch.refuse(null, parser.error);
       this.closeAfterReplies();
     } else if (this.input.hasEnded) this.inputEnded();
-    else if (this.readingPaused) {
-      this.readingPaused = false;
-      this.transport.resume();
-    }
+    else this.resumeReading();
     this.memory.count(this.wait, this.dispatch.relay);
+  }
+
+  private resumeReading(): void {
+    if (!this.readingPaused || this.input.hasEnded) return;
+    this.readingPaused = false;
+    this.transport.resume();
   }
 
   private pauseReading(): void {

@@ -63,6 +63,12 @@ export class WaitState {
     return this.current === "running" || this.current === "output";
   }
 
+  /** True if the received commands will run once the client has got the earlier replies. */
+  get precedesCommands(): boolean {
+    const { current } = this;
+    return current === "output" || current === "order" || current === "confirmed";
+  }
+
   /** True if the wait may never end, so the socket must keep reading to notice a disconnect. */
   get isUnbounded(): boolean {
     return this.current === "blocked" || this.current === "unbounded-promise";

@@ -150,7 +150,7 @@ function send(
     return;
   }
   deliverTo(engine, monitor, "monitor", () => {
-    monitor.reply.simple(line);
+    if (monitor.session.replies !== "off") monitor.reply.unmuted((out) => out.simple(line));
     monitor.wake();
   });
 }
