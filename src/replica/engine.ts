@@ -322,6 +322,10 @@ export class GroupEngine implements Engine {
     this.reads.read(spec, db, args, reply, client, user, wait);
   }
 
+  readAll(client: Client, commands: readonly QueuedCommand[]): void {
+    this.reads.readAll(client, commands);
+  }
+
   prepareRead(
     client: Requester,
     spec: CommandSpec,

@@ -517,6 +517,9 @@ export interface CommandEngine {
     wait?: DiskWait,
   ): void;
 
+  /** Like `read`, for a transaction without writes or watches. It does not call `completed()`. */
+  readAll(client: Client, commands: readonly QueuedCommand[]): void;
+
   /** Prefetches the records of a read that will run where it cannot wait. See `DiskWait`. */
   prepareRead(
     client: Requester,

@@ -360,21 +360,25 @@ export class ReadRunner implements Reader {
   ): WriteOutcome {
     if (wait !== undefined && !this.loadRecords(client, commands, watches, wait)) return "waiting";
     if (wait !== undefined) wait.rounds = wait.units = 0;
-    if (this.watched.hold(watches)) {
-      client.reply.array(commands.length);
-      this.keyEvents.held = true;
-      this.transaction = -++this.transactions;
-      for (const command of commands) {
-        this.stopwatch.startInner(client, command.spec, command.args);
-        runUnreplicated(command, client.reply, this, client);
-        this.stopwatch.stop();
-      }
-      this.transaction = 0;
-      this.keyEvents.held = false;
-      this.keyEvents.deliver(null);
-    } else client.reply.nilArray();
+    if (this.watched.hold(watches)) this.readAll(client, commands);
+    else client.reply.nilArray();
     client.endsTransaction?.();
     client.completed(1);
     return "answered";
+  }
+
+  /** See `Engine.readAll`. */
+  readAll(client: Client, commands: readonly QueuedCommand[]): void {
+    client.reply.array(commands.length);
+    this.keyEvents.held = true;
+    this.transaction = -++this.transactions;
+    for (const command of commands) {
+      this.stopwatch.startInner(client, command.spec, command.args);
+      runUnreplicated(command, client.reply, this, client);
+      this.stopwatch.stop();
+    }
+    this.transaction = 0;
+    this.keyEvents.held = false;
+    this.keyEvents.deliver(null);
   }
 }

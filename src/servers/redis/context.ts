@@ -246,9 +246,10 @@ export interface ServerCommand extends CommandDocs {
   /**
    * An `at-once` command does not depend on data or pending writes. It runs as soon as it is
    * parsed, but its reply is still sent in order. An `in-order` command runs after all earlier
-   * commands have replied.
+   * commands have replied, and the later ones wait for it. A `deferred` command runs at the same
+   * point, but they do not wait, so it must be quick and must not change the session.
    */
-  readonly when: "at-once" | "in-order";
+  readonly when: "at-once" | "in-order" | "deferred";
   readonly subcommands?: readonly ServerCommand[];
   /** True if the reply is asynchronous, which is not allowed inside a transaction. */
   answersLater?(args: Args, server: ServerContext): boolean;
@@ -463,8 +464,8 @@ export interface TrackingTable {
   report(client: ClientConnection, keys: readonly string[] | null): void;
   /** Records the keys of the command that is running. */
   note(client: ClientConnection, entry: TableEntry, args: Args): void;
-  /** Records the keys of a read outside a transaction, if the client's mode requires it. */
-  noteRead(client: ClientConnection, entry: TableEntry, args: Args): void;
+  /** Called for each read outside a transaction. @param isNoted - Whether it is tracked. */
+  noteRead(client: ClientConnection, entry: TableEntry, args: Args, isNoted: boolean): void;
   /** Keeps a submitted command until `noteAnswered`, which notes its keys. */
   noteLater(client: ClientConnection, entry: TableEntry, args: Args): void;
   noteAnswered(client: ClientConnection): void;

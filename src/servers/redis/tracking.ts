@@ -182,8 +182,8 @@ export class ClientTracking implements TrackingTable {
     else this.note(client, ...command);
   }
 
-  noteRead(client: ClientConnection, entry: TableEntry, args: Args): void {
-    if (notes(client.session, entry)) this.note(client, entry, args);
+  noteRead(client: ClientConnection, entry: TableEntry, args: Args, isNoted: boolean): void {
+    if (isNoted) this.note(client, entry, args);
     else this.scripting.delete(client);
   }
 

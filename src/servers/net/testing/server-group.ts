@@ -34,6 +34,7 @@ export class MemoryClient extends FakeTransport implements MessageClient {
     const bulk = (word: string | number) => `$${String(word).length}\r\n${word}\r\n`;
     const bytes = Buffer.from(
       all.map((one) => `*${one.length}\r\n${one.map(bulk).join("")}`).join(""),
+      "latin1",
     );
     const replies = all.map(() => Promise.withResolvers<unknown>());
     for (const reply of replies) reply.promise.catch(() => {});

@@ -96,7 +96,7 @@ test.each(["a handover", "a local command"])(
     client.send("get a", "get a", "get a");
     await pair.settle();
     if (cause === "a handover") handOver();
-    client.send("ping");
+    client.send("client getname");
     for (let n = 0; n < 60; n++) {
       await pair.settle();
       expect(client.transport.reading).toBe(true);
@@ -104,7 +104,7 @@ test.each(["a handover", "a local command"])(
     }
     await pair.settle();
     const replies = (await readAll()).replaceAll(valueReply, "value,");
-    expect(replies).toBe(`${"value,".repeat(3)}+PONG\r\n${"+OK\r\n".repeat(60)}`);
+    expect(replies).toBe(`${"value,".repeat(3)}$-1\r\n${"+OK\r\n".repeat(60)}`);
   },
 );
 
@@ -141,7 +141,7 @@ test("long replies: a client that sends faster than it reads stays below the inp
 test("long replies: a client that never reads is disconnected at the input limit", async () => {
   const { pair, client } = await notReading();
   Object.assign(pair.follower.redis.limits, { waitingBytesMax: 1_000_000 });
-  client.send(...Array(20).fill("get a"), "ping");
+  client.send(...Array(20).fill("get a"), "client getname");
   for (let n = 0; n < 30; n++) {
     await pair.settle();
     client.send(longWrite);

@@ -42,14 +42,16 @@ import { isStrongroomError, type StrongroomError } from "../../../base/errors.ts
 import { RequestWriter } from "../../../resp/requests.ts";
 import type { Args } from "../../../state/commands/args.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
+import { discardReply } from "../../../state/machine/discard.ts";
 import { originOf } from "../client-ids.ts";
 import type { Relay, RelayEvents, RelayedSession } from "../cluster-api.ts";
 import type { ConnectionServer, PauseReason } from "../connection-api.ts";
 import type { ClientConnection, TableEntry, Transaction } from "../context.ts";
 import { showRelayed } from "../monitor/monitor.ts";
-import { mayBlock, specFor } from "./command-checks.ts";
+import { isStateless, mayBlock, specFor } from "./command-checks.ts";
 import { loseWatches } from "./lost-watches.ts";
 import { QueuedReplies } from "./queued-replies.ts";
+import { subscriptions } from "./session.ts";
 
 /** Commands are sent at the end of a tick, or earlier if they reach this size. */
 const collectedBytesMax = 64 * 1024;
@@ -75,6 +77,9 @@ const leaderCommands = new Set([
   "watch",
 ]);
 
+/** Server commands that pipelines contain, and that change the session. */
+const sessionCommands = new Set(["client|caching", "select"]);
+
 export const noLeader =
   "CLUSTERDOWN the cluster currently has no leader; the command was not executed, try again";
 
@@ -97,7 +102,7 @@ export class ClientRelay implements RelayEvents {
   inFlight = false;
   /** True if the relay closes once it is idle. Until then, the client's next command waits. */
   isDraining = false;
-  /** True while an EXEC is in flight, which may change the selected database. */
+  /** True while an EXEC or SELECT is in flight, which may change the selected database. */
   executes = false;
   private readonly client: RelayedConnection;
   private readonly server: ConnectionServer;
@@ -142,10 +147,33 @@ export class ClientRelay implements RelayEvents {
         (entry.name === "exec" || (entry.name === "discard" && this.watches))
       );
     if (entry.name === "config|set") return this.changesShared(args);
-    if (entry.spec === null) return leaderCommands.has(entry.name);
+    if (entry.spec === null) return leaderCommands.has(entry.name) || this.joinsPipeline(entry);
     // A local read could return a value that is older than the WATCH.
     if (!localReads || this.watches || entry.isWrite) return true;
     return specFor(entry, args) !== entry.spec || !this.server.cluster!.view.mayReadLocally;
+  }
+
+  /**
+   * This node could answer such a command only after the leader's replies, and the client's later
+   * writes would miss their batch. A subscriber's PING must follow this node's messages, however.
+   */
+  private joinsPipeline(entry: TableEntry): boolean {
+    if (!this.inFlight) return false;
+    if (entry.name === "ping") return subscriptions(this.client.session) === 0;
+    return isStateless(entry) || sessionCommands.has(entry.name);
+  }
+
+  /** Gives a relayed SELECT or CLIENT CACHING the same effect on this node. */
+  private mirror(entry: TableEntry, args: Args): void {
+    const { client, server } = this;
+    try {
+      void entry.server?.run?.({ server, client, args, reply: discardReply });
+    } catch (error) {
+      // The leader replies with the same error.
+      if (!(error instanceof CommandError)) throw error;
+    }
+    this.known = this.present;
+    if (entry.name === "select") this.executes = true;
   }
 
   /** True if CONFIG SET names a parameter that all nodes share. */
@@ -238,7 +266,8 @@ export class ClientRelay implements RelayEvents {
   submit(entry: TableEntry, args: Args): void {
     const { client } = this;
     this.update();
-    this.endCaching();
+    if (sessionCommands.has(entry.name)) this.mirror(entry, args);
+    else this.endCaching();
     const { transaction } = client.session;
     if (transaction !== null) this.submitQueued(transaction, entry.name === "exec");
     else if (entry.name === "watch") this.watches = true;

@@ -19,6 +19,7 @@ import type {
   Transaction,
 } from "../context.ts";
 import { permissionError } from "./permissions.ts";
+import { mayWaitLong } from "./run-read.ts";
 import { keepsData, scriptLacksMemory } from "./script-flags.ts";
 import { needsPassword, subscriptions } from "./session.ts";
 import { isRedirection, slotError } from "./slots.ts";
@@ -56,10 +57,15 @@ export function isReadingExec({ name }: TableEntry, { transaction }: Session): b
   return transaction !== null && name === "exec" && !transaction.writes && !transaction.aborted;
 }
 
-/** True for an EXEC that copies values. Its estimate must see the client's earlier writes. */
-function isCopyingExec({ name }: TableEntry, { transaction }: Session): boolean {
+/**
+ * True for an EXEC that copies values, whose estimate must see the client's earlier writes, and for
+ * one without writes that cannot run between the writes of a log entry.
+ */
+function isWaitingExec({ name }: TableEntry, { transaction }: Session): boolean {
   if (transaction === null || name !== "exec") return false;
-  return transaction.commands.some(({ spec }) => spec?.cost.changes === "copies");
+  const { commands, writes, local } = transaction;
+  if (writes) return commands.some(({ spec }) => spec?.cost.changes === "copies");
+  return local || commands.some(({ spec }) => spec !== null && mayWaitLong(spec));
 }
 
 /**
@@ -68,7 +74,7 @@ function isCopyingExec({ name }: TableEntry, { transaction }: Session): boolean 
  */
 export function runsInOrder(server: ServerContext, session: Session, entry: TableEntry): boolean {
   if (entry.server?.when === "in-order" || server.monitors.size > 0) return true;
-  return isCopyingExec(entry, session);
+  return isWaitingExec(entry, session);
 }
 
 /**
@@ -274,4 +280,9 @@ const notQueued = new Set(["exec", "discard", "multi", "watch", "quit", "reset"]
 /** True if an open transaction queues this command. */
 export function isQueued(entry: TableEntry): boolean {
   return !notQueued.has(entry.name);
+}
+
+/** True for a server command that neither reads nor changes the session, and runs on any node. */
+export function isStateless({ name, server }: TableEntry): boolean {
+  return server?.when === "deferred" || name === "ping" || name === "echo";
 }

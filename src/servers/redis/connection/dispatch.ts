@@ -17,7 +17,7 @@
  *
  * 1. Replies keep the order of their commands, and a read sees the connection's earlier writes but
  *    not its later ones. So a read behind a pending write runs inside `completed`, or waits for
- *    `order` if it may take long. PUBLISH is ordered in the same way.
+ *    `order` if it may take long. So do PUBLISH, and a transaction without writes.
  * 2. `order` counts exactly the requests that the engine has completed or will complete. A request
  *    is counted before it is submitted, because the engine may answer it during the call.
  * 3. A command is counted once in the statistics, however often it has waited.
@@ -46,7 +46,7 @@ import type {
   Transport,
 } from "../connection-api.ts";
 import type { TableEntry, Transaction } from "../context.ts";
-import type { Client, DiskWait, WatchToken, WriteOutcome } from "../engine-api.ts";
+import type { Client, DiskWait, QueuedCommand, WatchToken, WriteOutcome } from "../engine-api.ts";
 import { showCommand } from "../monitor/monitor.ts";
 import { endCaching, notes } from "../tracking.ts";
 import { ClientRelay, noLeader, type RelayedConnection } from "./client-relay.ts";
@@ -281,7 +281,7 @@ export class Dispatcher {
     else if (isLost && found.name === "exec") this.refuse(found, watchesLost);
     else if (transaction !== null && isQueued(found)) this.queue(transaction, found, args);
     else if (found.spec !== null) this.performData(found, args, session.db);
-    else if (isPublish(found)) this.performPublish(found, args);
+    else if (found.server?.when === "deferred") this.performDeferred(found, args);
     else this.performServer(found, args);
     if (transaction !== null && session.transaction === null) this.relay?.unwatch();
     if (this.skipping) this.endSkip();
@@ -330,11 +330,7 @@ export class Dispatcher {
 
   private performData(entry: TableEntry, args: Args, db: number): void {
     const { client } = this;
-    // CLIENT CACHING must still be valid when the command runs.
-    if (
-      !this.order.idle &&
-      ((this.tracked && this.sessionNeedsChecks) || mayWaitLong(entry.spec!))
-    ) {
+    if (!this.order.idle && mayWaitLong(entry.spec!)) {
       client.waitWith("order", entry, args);
       return;
     }
@@ -365,10 +361,13 @@ export class Dispatcher {
   private attemptRead(entry: TableEntry, args: Args, db: number, spec: CommandSpec): Attempt {
     const { diskWait, order } = this;
     if (!this.confirmLeadership()) return "barrier";
-    if (order.idle) this.read(entry, args, db, diskWait);
+    // CLIENT CACHING is valid now, but not when a deferred read runs.
+    const isNoted = this.tracked && notes(this.client.session, entry);
+    if (order.idle) this.read(entry, args, db, isNoted, diskWait);
     else {
       this.server.engine.prepareRead(this.client, spec, db, args, this.scriptUser, diskWait);
-      if (!diskWait.isWaiting) order.deferRead(entry, copyArgs(args), db);
+      if (!diskWait.isWaiting)
+        order.defer({ kind: "read", entry, args: copyArgs(args), db, isNoted }, args.totalBytes);
       this.boundDeferred();
     }
     return diskWait.isWaiting ? "disk" : "called";
@@ -421,10 +420,12 @@ export class Dispatcher {
   /** @throws CommandError if the transaction is refused, in which case the caller replies. */
   submitExec(transaction: Transaction, watches: WatchToken[]): WriteOutcome {
     const { client, order } = this;
+    const commands = checkedAgain(this.server, client, transaction.commands);
+    if (!transaction.writes && !order.idle)
+      return this.deferTransaction(commands, transaction.bytes);
     let outcome: WriteOutcome | "refused" = "refused";
     order.beginSubmission();
     try {
-      const commands = checkedAgain(this.server, client, transaction.commands);
       outcome = this.server.engine.exec(client, commands, watches, this.diskWait);
     } finally {
       order.endSubmission(outcome);
@@ -433,8 +434,18 @@ export class Dispatcher {
     return outcome;
   }
 
-  private read(entry: TableEntry, args: Args, db: number, wait?: DiskWait): void {
-    if (this.tracked) this.server.tracking.noteRead(this.client, entry, args);
+  private deferTransaction(commands: readonly QueuedCommand[], bytes: number): WriteOutcome {
+    const { client, diskWait } = this;
+    for (const { spec, db, args, user = null } of commands) {
+      if (spec !== null) this.server.engine.prepareRead(client, spec, db, args, user, diskWait);
+      if (diskWait.isWaiting) return "waiting";
+    }
+    this.order.defer({ kind: "transaction", commands }, bytes);
+    return "proposed";
+  }
+
+  private read(entry: TableEntry, args: Args, db: number, isNoted: boolean, wait?: DiskWait): void {
+    if (this.tracked) this.server.tracking.noteRead(this.client, entry, args, isNoted);
     if (runRead(this.server, this.client, entry, args, db, wait)) this.order.timer.answered++;
   }
 
@@ -443,11 +454,15 @@ export class Dispatcher {
   }
 
   private answerDue(): void {
-    for (let item = this.order.nextReady(); item !== null; item = this.order.nextReady()) {
-      if (item.recorded !== null) item.recorded.replay(this.client.writer);
-      else if (item.entry!.spec !== null) this.read(item.entry!, item.args!, item.db);
-      else void this.server.run(this.client, item.entry!, item.args!, this.client.writer);
-      this.order.timer.record(item.arrival);
+    const { client, server, order } = this;
+    for (let next = order.nextReady(); next !== null; next = order.nextReady()) {
+      const { item } = next;
+      if (item.kind === "reply") item.recorded.replay(client.writer);
+      else if (item.kind === "read") this.read(item.entry, item.args, item.db, item.isNoted);
+      else if (item.kind === "server")
+        void server.run(client, item.entry, item.args, client.writer);
+      else server.engine.readAll(client, item.commands);
+      order.timer.record(next.arrival);
     }
   }
 
@@ -488,21 +503,22 @@ export class Dispatcher {
     else this.acknowledge((reply) => reply.queued());
   }
 
-  /** Like a read, a message follows the earlier writes without holding up the later ones. */
-  private performPublish(entry: TableEntry, args: Args): void {
+  /** Like a read, such a command follows the earlier writes without holding up the later ones. */
+  private performDeferred(entry: TableEntry, args: Args): void {
     const { client, server, order } = this;
+    const publishes = isPublish(entry);
     const mustWait = server.monitors.size > 0 || this.relay?.inFlight === true;
     if (!order.idle && mustWait) client.waitWith("order", entry, args);
-    else if (server.messages?.mayPublish(client) === false)
+    else if (publishes && server.messages?.mayPublish(client) === false)
       client.waitWith("messages", entry, args);
-    else if (!this.confirmLeadership(true)) client.waitWith("barrier", entry, args);
+    else if (publishes && !this.confirmLeadership(true)) client.waitWith("barrier", entry, args);
     else if (order.idle) {
       entry.stats.calls++;
       const pending = server.run(client, entry, args, client.writer);
       if (pending !== null) client.awaitPromise(pending, false);
     } else {
       entry.stats.calls++;
-      order.deferRead(entry, copyArgs(args), client.session.db);
+      order.defer({ kind: "server", entry, args: copyArgs(args) }, args.totalBytes);
       this.boundDeferred();
     }
   }
@@ -528,7 +544,7 @@ export class Dispatcher {
     const reads = isReadingExec(entry, client.session);
     const isWatched = entry.name === "exec" && client.session.watches.length > 0;
     const begins = entry.name === "multi" && client.session.transaction === null;
-    const waits = reads || isWatched || (this.relay?.inFlight === true && !begins);
+    const waits = isWatched || (this.relay?.inFlight === true && !begins);
     if (!this.order.idle && (waits || runsInOrder(this.server, client.session, entry))) {
       client.waitWith("order", entry, args);
       return;

@@ -11,6 +11,7 @@ import { Attempts } from "../../../state/machine/fast-path/attempts.ts";
 import type { ConnectionServer, ParkedConnection } from "../connection-api.ts";
 import type { ClientConnection, TableEntry } from "../context.ts";
 import type { Client, FastOutput, FastPathApi } from "../engine-api.ts";
+import { notes } from "../tracking.ts";
 import type { ReplyQueue } from "./reply-queue.ts";
 import { slotError } from "./slots.ts";
 
@@ -59,8 +60,11 @@ export class FastCommands {
     client.totals.commands += done;
     client.lastCommand = this.entryOf(path, done - 1).name;
     if (isTracked)
-      for (let n = 0; n < answered; n++)
-        server.tracking.noteRead(client, this.entryOf(path, n), path.scanned.argumentsOf(n));
+      for (let n = 0; n < answered; n++) {
+        const entry = this.entryOf(path, n);
+        const isNoted = notes(client.session, entry);
+        server.tracking.noteRead(client, entry, path.scanned.argumentsOf(n), isNoted);
+      }
     return true;
   }
 

@@ -7,9 +7,10 @@
 import type { Reply } from "../../../resp/reply.ts";
 import type { Args } from "../../../state/commands/args.ts";
 import type { CommandTable, TableEntry } from "../context.ts";
-import type { WriteOutcome } from "../engine-api.ts";
+import type { QueuedCommand, WriteOutcome } from "../engine-api.ts";
 import type { Arrival, ReadTimer } from "../read-latency.ts";
 import { copyArgs } from "./copy-args.ts";
+import { isPublish } from "./message-commands.ts";
 import { RecordedReply } from "./recorded-reply.ts";
 
 /** Maximum number of reads and replies that may be waiting for pending writes. */
@@ -31,16 +32,26 @@ export function waitingCommand(table: CommandTable, entry: TableEntry, args: Arg
   return { entry: table.byName(entry.name.split("|")[0]) ?? entry, args: whole };
 }
 
-/** A recorded reply, or a read or PUBLISH that runs when it reaches the front of the queue. */
-interface Deferred {
+/** What runs when it reaches the front of the queue. */
+type Deferred =
+  | { readonly kind: "reply"; readonly recorded: RecordedReply }
+  | ({ readonly kind: "read"; readonly db: number; readonly isNoted: boolean } & WaitingCommand)
+  /** A server command whose `when` is `deferred`. */
+  | ({ readonly kind: "server" } & WaitingCommand)
+  /** A transaction without writes. */
+  | { readonly kind: "transaction"; readonly commands: readonly QueuedCommand[] };
+
+interface Queued {
   /** The number of submissions that must complete before this item runs. */
   readonly after: number;
-  readonly recorded: RecordedReply | null;
-  readonly entry: TableEntry | null;
-  readonly args: Args | null;
-  readonly db: number;
+  readonly item: Deferred;
   /** Set for a read that is timed. */
   readonly arrival: Arrival | null;
+}
+
+function publishes(item: Deferred): boolean {
+  if (item.kind === "transaction") return item.commands.some((one) => one.outlivesClient);
+  return item.kind === "server" && isPublish(item.entry);
 }
 
 export class ReplyQueue {
@@ -51,7 +62,7 @@ export class ReplyQueue {
   /** Size of the arguments of the deferred commands, since the queue was last empty. */
   bytes = 0;
   readonly timer: ReadTimer;
-  private deferred: Deferred[] = [];
+  private deferred: Queued[] = [];
   private at = 0;
 
   constructor(timer: ReadTimer) {
@@ -97,19 +108,17 @@ export class ReplyQueue {
     const recorded = new RecordedReply(resp3);
     write(recorded);
     if (recorded.empty) return;
-    this.bytes += argumentBytes;
-    const after = this.submitted;
-    this.deferred.push({ after, recorded, entry: null, args: null, db: 0, arrival: null });
+    this.defer({ kind: "reply", recorded }, argumentBytes);
   }
 
-  deferRead(entry: TableEntry, args: Args, db: number): void {
-    const { arrival } = this.timer;
-    this.bytes += args.totalBytes;
-    this.deferred.push({ after: this.submitted, recorded: null, entry, args, db, arrival });
+  defer(item: Deferred, argumentBytes: number): void {
+    const arrival = item.kind === "read" ? this.timer.arrival : null;
+    this.bytes += argumentBytes;
+    this.deferred.push({ after: this.submitted, item, arrival });
   }
 
   /** Removes and returns the next item that is ready, or null if there is none. */
-  nextReady(): Deferred | null {
+  nextReady(): Queued | null {
     if (this.at === this.deferred.length) return null;
     const item = this.deferred[this.at];
     if (item.after > this.completed) return null;
@@ -120,7 +129,7 @@ export class ReplyQueue {
 
   /** Called when the connection closes. Its writes still take effect, and so must its messages. */
   keepMessages(): void {
-    const messages = this.deferred.slice(this.at).filter(({ entry }) => entry?.spec === null);
+    const messages = this.deferred.slice(this.at).filter(({ item }) => publishes(item));
     this.clear();
     this.deferred = messages;
   }

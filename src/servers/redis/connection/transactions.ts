@@ -9,7 +9,7 @@ import { databasesDefault } from "../../../state/keyspace/encoding-limits.ts";
 import type { ClientConnection, ServerContext, TableEntry, Transaction } from "../context.ts";
 import type { QueuedCommand } from "../engine-api.ts";
 import { showCommand } from "../monitor/monitor.ts";
-import { mayReplicate } from "./command-checks.ts";
+import { isStateless, mayReplicate } from "./command-checks.ts";
 import { copyBytesOf } from "./memory.ts";
 import { isPublish } from "./message-commands.ts";
 import { permissionError } from "./permissions.ts";
@@ -59,7 +59,7 @@ export function queueCommand(
   if (entry.server?.answersLater?.(args, server))
     return "ERR Command not allowed inside a transaction";
   const outlivesClient = isPublish(entry);
-  if (!outlivesClient) transaction.local = true;
+  if (!isStateless(entry)) transaction.local = true;
   if (mayReplicate(entry)) transaction.publishes = true;
   if (entry.name === "select") noteSelect(server, transaction, args);
   transaction.commands.push({

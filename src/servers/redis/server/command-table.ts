@@ -63,7 +63,7 @@ function serverEntry(command: ServerCommand, container = ""): TableEntry {
     server: command,
     subcommands: subcommands === undefined ? null : new Map(subcommands),
     stats: emptyStats(),
-    timed: command.when === "in-order",
+    timed: command.when !== "at-once",
   };
 }
 

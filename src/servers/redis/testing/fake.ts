@@ -179,6 +179,17 @@ export class FakeEngine implements Engine {
     return false;
   }
 
+  readAll(client: Client, queue: readonly QueuedCommand[]): void {
+    const { reply } = client;
+    reply.array(queue.length);
+    for (const command of queue) {
+      const { spec, db, args, local } = command;
+      client.runsQueued?.(command);
+      if (spec === null) local?.(reply);
+      else answer(reply, () => this.perform(spec, db, args, reply));
+    }
+  }
+
   exec(
     client: Client,
     queue: readonly QueuedCommand[],
@@ -189,13 +200,7 @@ export class FakeEngine implements Engine {
         reply.nilArray();
         return;
       }
-      reply.array(queue.length);
-      for (const command of queue) {
-        const { spec, db, args, local } = command;
-        client.runsQueued?.(command);
-        if (spec === null) local?.(reply);
-        else answer(reply, () => this.perform(spec, db, args, reply));
-      }
+      this.readAll(client, queue);
       client.endsTransaction?.();
     };
     // As in the real engine: a transaction without writes has no log entry and runs at once.

@@ -16,6 +16,7 @@ export const time = command({
   flags: ["loading", "stale", "fast"],
   since: "2.6.0",
   summary: "Reads the time by which keys expire, in seconds and microseconds",
+  when: "deferred",
   run: ({ server, reply }) => {
     const nowMs = server.engine.timeMs;
     const fraction = Math.floor((server.host.clock.monotonicMs() % 1) * 1000);

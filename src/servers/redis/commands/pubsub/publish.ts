@@ -41,6 +41,7 @@ export const publish = command({
   summary: "Sends a message to the subscribers of a channel",
   complexity: "O(subscribers + subscribed patterns)",
   arguments: "channel message",
+  when: "deferred",
   run: (call) => send(call, "channels"),
 });
 
@@ -56,5 +57,6 @@ export const spublish = command({
   summary: "Sends a message to the subscribers of a shard channel",
   complexity: "O(subscribers)",
   arguments: "shardchannel message",
+  when: "deferred",
   run: (call) => send(call, "shardChannels"),
 });

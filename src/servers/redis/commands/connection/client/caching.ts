@@ -20,6 +20,7 @@ export const caching = command({
   since: "6.0.0",
   summary: "Decides whether the keys of the next command are tracked",
   arguments: "mode{yes=|no=}",
+  when: "at-once",
   run: ({ client, args, reply }) => {
     const { tracking } = client.session;
     if (tracking?.mode !== "optin" && tracking?.mode !== "optout") throw new CommandError(noMode);
