@@ -9,6 +9,7 @@ import { randomInt } from "node:crypto";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { MessageCheck } from "../../src/servers/redis/testing/message-check.ts";
 import { Choices } from "../differential/random.ts";
 import { Intruders } from "../intruders/intruders.ts";
 import { storeFilesWith } from "../support/inner-files.ts";
@@ -18,6 +19,7 @@ import { Faults } from "./faults.ts";
 import { checkHealing, checkOutage } from "./healing.ts";
 import { checkLastingFault } from "./lasting.ts";
 import { MachineCluster } from "./machines.ts";
+import { checkMessages } from "./messages.ts";
 import { Network, program } from "./network.ts";
 import {
   durationMs,
@@ -32,6 +34,7 @@ import {
 import { compareNodes } from "./states.ts";
 
 const roundMsMax = 90_000;
+const quietMs = 15_000;
 
 // This process is the first one of its namespace, which ignores signals without a handler.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
@@ -56,6 +59,7 @@ const targets = nodes.map((name) => ({
   stateDir: cluster.stateDir(name),
 }));
 const { authority } = cluster;
+const tls = { ca: authority.read("ca.pem") };
 const intruders = new Intruders({ authority, nodes: () => targets, password: () => password });
 
 /** Groups with different users exchange no slots, so several groups revoke only beforehand. */
@@ -88,9 +92,26 @@ async function offerCorruption(number: number): Promise<string[]> {
   return decay.wrong.length > 0 ? decay.wrong : checkHealing(cluster, network, note);
 }
 
+/** In a long run, the faults first continue while nothing is written. @returns what went wrong. */
+async function finishMessages(messages: MessageCheck): Promise<string[]> {
+  const { counts } = messages;
+  messages.writes = false;
+  const progress = {
+    get succeeded() {
+      return counts.published;
+    },
+  };
+  if (durationMs > roundMsMax) await faults.run(performance.now() + quietMs, progress);
+  const wrong = await messages.stop();
+  note(`messages: ${JSON.stringify(counts)}`);
+  return counts.received === 0 ? [...wrong, "no message has arrived"] : wrong;
+}
+
 /** @returns what went wrong. */
 async function round(number: number): Promise<string[]> {
   const clients = new Clients({ choices, marker, hosts, note });
+  // Between groups, messages have no common order.
+  const messages = groups.length === 1 ? await checkMessages(targets, tls, marker) : null;
   const wrong: string[] = [];
   await withRevocations(async () => {
     if (hasOwnEtcd) wrong.push(...(await checkLastingFault(cluster, network, number, note)));
@@ -101,6 +122,7 @@ async function round(number: number): Promise<string[]> {
   mkdirSync(results);
   const history = join(results, "history");
   await clients.stop();
+  if (messages !== null) wrong.push(...(await finishMessages(messages)));
   await faults.decayEnded;
   wrong.push(...faults.decay.wrong, ...intruders.wrong);
   if (wrong.length === 0) wrong.push(...(await checkHealing(cluster, network, note)));

@@ -97,7 +97,13 @@ interface Waiting {
 export class Client {
   readonly #socket: Socket;
   readonly #waiting: Waiting[] = [];
-  readonly #parser = new ReplyParser((reply) => this.#waiting.shift()?.resolve(reply));
+  readonly #parser = new ReplyParser((reply) => {
+    if (this.onMessage !== null && Array.isArray(reply) && reply[0] === "message")
+      this.onMessage(String(reply[2]));
+    else this.#waiting.shift()?.resolve(reply);
+  });
+  /** If set, it receives the messages of subscribed channels. */
+  onMessage: ((message: string) => void) | null = null;
   #lost: ConnectionLost | null = null;
 
   private constructor(socket: Socket) {

@@ -9,13 +9,15 @@ import { Redis } from "ioredis";
 import { createClient } from "redis";
 import { pause } from "../../../src/platform/testing/wait.ts";
 import type { Key } from "../../support/queues.ts";
+import { Client } from "../../support/resp.ts";
 import { consumers, type Ledger, type Workload, writers } from "./workloads.ts";
 
 export const login = { username: "app", password: "secret of the application" };
 export const ports = { "tls-port": 22_386, "sqs-tls-port": 22_387 };
 export const servername = "strongroom.test";
 const stepPauseMs = 25;
-const connectionLost = /closed|isn't writeable|offline|ECONNRE|EPIPE|hang up|socket disconnected/i;
+const connectionLost =
+  /closed|isn't writeable|offline|ECONNRE|EPIPE|hang up|socket disconnected|connection lost/i;
 let lastKey = 0;
 
 export interface Setup {
@@ -84,6 +86,15 @@ export class Application {
     return client.connect();
   };
 
+  /** Null while the node is stopping. */
+  async connectPlain(): Promise<Client | null> {
+    if (this.isStopping) return null;
+    const to = { host: this.host, port: ports["tls-port"], ca: this.setup.ca.join(""), servername };
+    const client = await Client.open(to);
+    await client.call("AUTH", login.username, login.password);
+    return client;
+  }
+
   async start(QueueUrl: string): Promise<void> {
     const { connect, connectCaching, sqs } = this;
     const site = { ledger: this.setup.ledger, sqs, QueueUrl, connect, connectCaching };
@@ -107,7 +118,7 @@ export class Application {
     this.rounds.delete(name);
   }
 
-  private report(name: string, error: unknown): void {
+  report(name: string, error: unknown): void {
     if (this.isStopping && connectionLost.test(String(error))) return;
     this.setup.disturbances.push(`${this.host}, ${name}: ${error}`);
   }

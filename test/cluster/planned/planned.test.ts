@@ -13,6 +13,7 @@ import { smallOptions } from "../../../src/node/testing/harness.ts";
 import { issueCertificate, makeCertificate } from "../../../src/platform/testing/certificate.ts";
 import { sized } from "../../../src/platform/testing/sized.ts";
 import { until } from "../../../src/platform/testing/wait.ts";
+import { MessageCheck } from "../../../src/servers/redis/testing/message-check.ts";
 import { Machine, newKek } from "../../support/machines.ts";
 import { untilReady } from "../../support/program.ts";
 import { Client } from "../../support/resp.ts";
@@ -36,6 +37,9 @@ const settings = {
 const ledger = new Ledger();
 const applications = new Map<Machine, Application>();
 const machines = (): Machine[] => [...applications.keys()];
+/** The applications again. One that starts takes the place of one that has stopped. */
+const places: Application[] = [];
+let messages: MessageCheck | null = null;
 let setup: Setup;
 let queueUrl = "";
 
@@ -50,6 +54,18 @@ async function startApplication(machine: Machine): Promise<void> {
   applications.set(machine, application);
   await untilReady(...machines());
   await application.start(queueUrl);
+  const free = places.findIndex(({ isStopping }) => isStopping);
+  places[free < 0 ? places.length : free] = application;
+}
+
+function checkMessages(): MessageCheck {
+  return new MessageCheck({
+    channel: `app-news:${Math.round(performance.now())}`,
+    nodeCount: places.length,
+    connect: (node) => places[node].connectPlain(),
+    disturbed: (node, what) => places[node].report("messages", what),
+    pauseMs: () => 20,
+  });
 }
 
 /** @param stop - Resolves when the machine has stopped. Its application runs until then. */
@@ -93,7 +109,7 @@ beforeAll(async () => {
     await openNode({ ...smallOptions, dataDir, stateDir, keks: settings.kek }, { build })
   ).close();
   await untilReady(first.start("serve", "--bind", first.host));
-  const rules = "on ~app:* ~sqs:* &* +@all -@dangerous +info +sqs".split(" ");
+  const rules = "on ~app* ~sqs:* &* +@all -@dangerous +info +sqs".split(" ");
   await first.call("ACL", "SETUSER", login.username, `>${login.password}`, ...rules);
   await first.call("XGROUP", "CREATE", "app:stream", "workers", "$", "MKSTREAM");
   const accessKey = JSON.parse(await operate(first, "access-keys create app --json"));
@@ -105,6 +121,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
+  await messages?.stop();
   for (const application of applications.values()) application.close();
   await Promise.all(machines().map((one) => one.kill()));
 });
@@ -120,6 +137,7 @@ test("planned: a single node stops, and two machines join it", async () => {
   await Promise.all(others.map((one) => one.says()));
   for (const one of others) await startApplication(one);
   await until(() => machines().every(({ file }) => file.voters.length === 3));
+  messages = checkMessages();
   await expectUndisturbed();
 });
 
@@ -191,6 +209,11 @@ test("planned: the leader's machine is replaced", async () => {
   await expectUndisturbed();
 });
 
+test("planned: all subscribers have seen one order of messages, without a gap", async () => {
+  expect(await messages?.stop()).toEqual([]);
+  expect(messages?.counts.reads).toBeGreaterThan(100);
+});
+
 test("planned: exactly the acknowledged operations have taken effect", async () => {
   await Promise.all([...applications.values()].map((one) => one.stopWriting()));
   const { counters, added, taken } = ledger;
@@ -202,4 +225,18 @@ test("planned: exactly the acknowledged operations have taken effect", async () 
     expect(added[kind].length, kind).toBeGreaterThan(10);
   }
   expect(setup.disturbances).toEqual([]);
+});
+
+test("planned: the same holds for messages while nothing is written", async () => {
+  const quiet = checkMessages();
+  messages = Object.assign(quiet, { writes: false });
+  for (let turn = 0; turn < sized(3, 30); turn++) {
+    const former = await leader();
+    await machines()
+      .filter((one) => one !== former)
+      [turn % 2].call("CLUSTER", "FAILOVER");
+    const { received } = quiet.counts;
+    await until(() => quiet.counts.received > received + 30 || setup.disturbances.length > 0);
+  }
+  expect([...(await quiet.stop()), ...setup.disturbances]).toEqual([]);
 });
