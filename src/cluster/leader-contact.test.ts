@@ -52,7 +52,7 @@ test("leader contact: a follower waits for the reply of a busy leader", async ()
   expect(await lossWith(other, pending)).toBe("CLUSTER_CUT_OFF");
 });
 
-test("leader contact: a long request does not cut a node off, but a silent second more does", () => {
+test("leader contact: a long request does not cut a node off, but more silence does", () => {
   let nowMs = 0;
   const log = { isRenewed: false, leader: null, space: { isFull: false } };
   const clock = { monotonicMs: () => nowMs };

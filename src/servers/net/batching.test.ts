@@ -1,6 +1,6 @@
 // Goal: no command needlessly makes the writes of a shared connection wait for each other.
-// Method: for each command, count the log entries of 20 pipelined pairs of a write and that command,
-// on a leader and through a follower. The data commands come from the recorded conversations.
+// Method: count the log entries of 20 pipelined pairs of a write and each command, on a leader and
+// through a follower. The data commands come from the recorded conversations.
 // @module-tag virtual-time
 // @module-tag slow
 import { expect, test } from "vitest";
@@ -31,8 +31,8 @@ const exceptions = {
   "a follower answers it itself, and a client that pipelines can omit the whole transaction":
     "discard",
   "it is for operators and replicas": `acl bgrewriteaof bgsave cluster command config debug failover
-    info lastsave latency lolwut memory module pfselftest psync pubsub replconf replicaof role save sentinel
-    shutdown slaveof slowlog sync`,
+    info lastsave latency lolwut memory module pfselftest psync pubsub replconf replicaof role save
+    sentinel shutdown slaveof slowlog sync`,
 };
 const excepted = Object.values(exceptions).join(" ").split(/\s+/);
 const isExcepted = (name: string): boolean =>

@@ -92,9 +92,10 @@ test("messages: a subscription has those from its confirmation to its end", asyn
   expect([early.pushes, late.pushes]).toEqual([["1", "2"], ["2"]]);
 });
 
-test("messages: a READONLY client finds the write, but a lagging node holds none for long", async () => {
+test("messages: a READONLY client finds the write, unless its node lags for long", async () => {
   const group = await ServerGroup.open();
-  const [writer, reader] = [group.connect(0), await group.clientWith(1, "readonly; get k")];
+  const writer = group.connect(0);
+  const reader = await group.clientWith(1, "readonly; get k");
   const subscriber = await group.clientWith(1, "subscribe news");
   group.entryDelays[1] = () => pause(300);
   await writer.call("set k 1; publish news 1");
@@ -126,7 +127,7 @@ test("messages: a crash of the leader disconnects only those that may lack some"
   expect(clients[4].pushes).toHaveLength(1);
 });
 
-test("messages: a crash of another follower, or a short partition, disconnects nobody", async () => {
+test("messages: a crash of another follower or a short partition closes nobody", async () => {
   const group = await ServerGroup.open();
   const subscriber = await group.clientWith(1, "subscribe news");
   await group.kill(2);
@@ -182,7 +183,8 @@ const megabyte = "x".repeat(1 << 20);
 async function flood(prepare: (group: ServerGroup) => unknown) {
   const group = await ServerGroup.open();
   Object.assign(group.servers[0].engine.memoryLimits, { temporaryMax: 8 << 20 });
-  const [publisher, subscriber] = [group.connect(0), await group.clientWith(1, "subscribe news")];
+  const publisher = group.connect(0);
+  const subscriber = await group.clientWith(1, "subscribe news");
   await prepare(group);
   const beginMs = performance.now();
   for (let n = 0; n < 16; n++) await publisher.call(`publish news ${megabyte}`);

@@ -20,8 +20,8 @@ import type { PortCertificates } from "../../platform/net/port-certificates.ts";
 import { type NativeSocket, nativeSockets } from "../../platform/net/sockets.ts";
 import { keepAliveTime } from "../../platform/process/scheduler.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
-import type { ClusterAccess } from "../redis/cluster-api.ts";
 import type { ServerOptions } from "../redis/config/options.ts";
+import type { ClusterServices } from "../redis/context.ts";
 import type { Engine } from "../redis/engine-api.ts";
 import { finishClients } from "../redis/server/clean-stop.ts";
 import { RedisServer } from "../redis/server/server.ts";
@@ -51,7 +51,7 @@ export interface ListenOptions extends Sockets {
   /** Called before the first client can connect. */
   readonly configure?: (redis: RedisServer) => void;
   readonly engine: Engine;
-  readonly cluster?: ClusterAccess | null;
+  readonly cluster?: ClusterServices | null;
   /** If set, the sockets serve as the sentinel port for this server. */
   readonly dataServer?: RedisServer;
   readonly commands: readonly CommandSpec[];

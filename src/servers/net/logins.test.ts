@@ -15,8 +15,8 @@ import { pause, until } from "../../platform/testing/wait.ts";
 import type { PeerNetwork } from "../../replica/api/peer-network.ts";
 import { commands } from "../../state/commands/table.ts";
 import { StateMachine } from "../../state/machine/machine.ts";
-import type { ClusterAccess } from "../redis/cluster-api.ts";
 import type { Connection } from "../redis/connection/connection.ts";
+import type { ClusterServices } from "../redis/context.ts";
 import { RedisServer } from "../redis/server/server.ts";
 import { FakeTransport } from "../redis/testing/fake.ts";
 import { localMessaging } from "../redis/testing/messaging.ts";
@@ -30,7 +30,7 @@ function serve({ node }: TestNode, dataServer?: RedisServer): RedisServer {
     async reportSubscriptions() {},
     appliedBy: () => 0,
   };
-  const cluster = node.cluster && ({ view: node.cluster, ...calls } as unknown as ClusterAccess);
+  const cluster = node.cluster && ({ view: node.cluster, ...calls } as unknown as ClusterServices);
   const settings = { port: 6379, "tls-auth-clients-user": "CN" } as const;
   const { engine } = node;
   const server = new RedisServer({ engine, cluster, host, commands, settings, dataServer });

@@ -10,15 +10,9 @@ import type { ClusterMembership } from "../../replica/api/peer-api.ts";
 import { definePeerCall } from "../../replica/api/peer-call.ts";
 import type { Peers } from "../../replica/api/peers.ts";
 import { liveOthers, type Member } from "../../storage/log/cluster-log.ts";
-import type {
-  ClusterAccess,
-  GroupMessaging,
-  Relay,
-  RelayEvents,
-  RelayedSession,
-} from "../redis/cluster-api.ts";
+import type { GroupMessaging, Relay, RelayEvents, RelayedSession } from "../redis/cluster-api.ts";
 import { groupCalls } from "../redis/commands/peer-calls.ts";
-import type { ServerContext } from "../redis/context.ts";
+import type { ClusterServices, ServerContext } from "../redis/context.ts";
 import type { RedisServer } from "../redis/server/server.ts";
 import type { PeerLink } from "./link.ts";
 import { GroupMessages } from "./messages/group-messages.ts";
@@ -42,7 +36,7 @@ const appliedCall = definePeerCall(
 
 type Network = Pick<PeerConnections, "serve" | "linkTo" | "isBusy">;
 
-export class ClusterConnections implements ClusterAccess, RelayNetwork {
+export class ClusterConnections implements ClusterServices, RelayNetwork {
   readonly view: ClusterMembership;
   readonly otherNodes: OtherNodeCalls;
   noLeaderMs = Number.NEGATIVE_INFINITY;

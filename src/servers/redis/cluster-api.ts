@@ -8,8 +8,6 @@ import type { StrongroomError } from "../../base/errors.ts";
 import type { ClusterView } from "../../replica/api/peer-api.ts";
 import type { PeerCall } from "../../replica/api/peer-call.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
-import type { ParkedConnection } from "./connection-api.ts";
-import type { ServerContext } from "./context.ts";
 
 /** Describes how the reads of a caching client are tracked. See CLIENT TRACKING. */
 export interface TrackedReads {
@@ -106,6 +104,10 @@ export interface Relay {
 
 export type MessageKind = "channels" | "shardChannels";
 
+export interface MessageWaiter {
+  resume(from: "messages"): void;
+}
+
 /**
  * Puts the Pub/Sub messages of a group into one order. A method that returns false for a client
  * calls `client.resume("messages")` later, and the client must then ask again.
@@ -116,12 +118,12 @@ export interface GroupMessaging {
   /** Sends a message to all subscribers of the group. It has no effect unless `isOpen`. */
   publish(kind: MessageKind, channel: string, message: Buffer): void;
   /** False until a new leader is ready, and while a follower needs time to receive messages. */
-  mayPublish(client: ParkedConnection): boolean;
+  mayPublish(client: MessageWaiter): boolean;
   /**
    * False until this node has delivered all messages that have been published so far, or has given
    * up. A client that has resumed need not ask again.
    */
-  catchUp(client: ParkedConnection): boolean;
+  catchUp(client: MessageWaiter): boolean;
   /** False if a new subscriber could miss messages. */
   readonly isReceiving: boolean;
   /** Must be called when a client has subscribed. */
@@ -162,8 +164,6 @@ export interface ClusterAccess {
   monitorOthers(): Promise<unknown>;
   /** Finds the leader and connects to it, then calls `opened` or `closed`. */
   relay(session: RelayedSession, events: RelayEvents): Relay;
-  /** Called once, before the first client can connect. */
-  messagingFor(server: ServerContext): GroupMessaging;
   /** Sends a message to the subscribers on the nodes of all other groups. */
   publishBeyond(channel: string, message: Buffer): void;
   /** Resolves once the responsive nodes of the group count the current subscribers of this one. */

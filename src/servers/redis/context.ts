@@ -493,6 +493,12 @@ export interface PauseState {
   has(connection: object): boolean;
 }
 
+/** What a server needs in order to become part of a cluster. */
+export interface ClusterServices extends ClusterAccess {
+  /** Called once, before the first client can connect. */
+  messagingFor(server: ServerContext): GroupMessaging;
+}
+
 /** Everything that belongs to the server rather than to one connection. */
 export interface ServerContext {
   readonly engine: Engine;

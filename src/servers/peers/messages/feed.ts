@@ -18,8 +18,7 @@
  * @module
  */
 import { liveOthers, type Member } from "../../../storage/log/cluster-log.ts";
-import type { ClusterAccess } from "../../redis/cluster-api.ts";
-import type { ParkedConnection } from "../../redis/connection-api.ts";
+import type { ClusterAccess, MessageWaiter } from "../../redis/cluster-api.ts";
 import type { ServerContext } from "../../redis/context.ts";
 import { closeSubscribers } from "../../redis/server/message-gap.ts";
 import type { PeerLink } from "../link.ts";
@@ -70,7 +69,7 @@ export class MessageFeed {
   private readonly deps: FeedDeps;
   private state: State = { kind: "idle" };
   /** The clients in `catchUp`, oldest first, each with the number of its marker. */
-  private readonly waiting = new Map<ParkedConnection, number>();
+  private readonly waiting = new Map<MessageWaiter, number>();
   private lastMarker = 0;
   private cancelCheck: () => void = () => {};
   private isClosed = false;
@@ -90,7 +89,7 @@ export class MessageFeed {
   }
 
   /** See `GroupMessaging.catchUp`. */
-  catchUp(client: ParkedConnection): boolean {
+  catchUp(client: MessageWaiter): boolean {
     const { state } = this;
     if (state.kind === "leading" || this.deps.view.isCutOff || this.isClosed) return true;
     this.waiting.set(client, ++this.lastMarker);
@@ -166,7 +165,7 @@ export class MessageFeed {
     else this.seek(last);
   }
 
-  /** A forced takeover deletes the liveness record of the former leader, but a handover does not. */
+  /** Only a forced takeover deletes the former leader's liveness record. */
   private checkSender({ incarnation, inbox }: Reading): void {
     const { leader, members } = this.deps.view;
     if (inbox.hasEnd || leader === null || leader.incarnation === incarnation) return;

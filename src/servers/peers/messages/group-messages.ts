@@ -26,8 +26,7 @@
  * @module
  */
 import type { Term } from "../../../replica/api/peer-api.ts";
-import type { GroupMessaging, MessageKind } from "../../redis/cluster-api.ts";
-import type { ParkedConnection } from "../../redis/connection-api.ts";
+import type { GroupMessaging, MessageKind, MessageWaiter } from "../../redis/cluster-api.ts";
 import type { Service } from "../services.ts";
 import type { PeerStream } from "../stream.ts";
 import { type FeedDeps, MessageFeed } from "./feed.ts";
@@ -49,7 +48,7 @@ export class GroupMessages implements GroupMessaging {
   private known: Term | null = null;
   /** Requests for a term that this node does not have yet, with the entry before that term. */
   private readonly requests = new Map<PeerStream, number>();
-  private readonly publishers = new Set<ParkedConnection>();
+  private readonly publishers = new Set<MessageWaiter>();
 
   constructor(deps: Deps) {
     this.deps = deps;
@@ -110,7 +109,7 @@ export class GroupMessages implements GroupMessaging {
     if (this.feed.isLeading(current)) this.deps.server.pubsub.deliver(kind, channel, message);
   }
 
-  mayPublish(client: ParkedConnection): boolean {
+  mayPublish(client: MessageWaiter): boolean {
     if (this.current?.isCongested === false) return true;
     if (this.publishers.size === 0) this.deps.server.host.later(recheckMs, this.wake);
     this.publishers.add(client);
@@ -128,7 +127,7 @@ export class GroupMessages implements GroupMessaging {
     for (const client of clients) client.resume("messages");
   };
 
-  catchUp(client: ParkedConnection): boolean {
+  catchUp(client: MessageWaiter): boolean {
     return this.feed.catchUp(client);
   }
 

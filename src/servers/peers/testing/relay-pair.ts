@@ -6,7 +6,7 @@
 
 import type { ClusterView } from "../../../replica/api/peer-api.ts";
 import type { Member } from "../../../storage/log/cluster-log.ts";
-import type { ClusterAccess } from "../../redis/cluster-api.ts";
+import type { ClusterServices } from "../../redis/context.ts";
 import { FakeServer } from "../../redis/testing/fake.ts";
 import { localMessaging } from "../../redis/testing/messaging.ts";
 import { OtherNodeCalls } from "../other-nodes.ts";
@@ -106,7 +106,7 @@ export class RelayPair {
     this.follower = new FakeServer({}, this.access(1));
   }
 
-  private access(node: 0 | 1): ClusterAccess {
+  private access(node: 0 | 1): ClusterServices {
     const view = this.views[node];
     const relays = new Set<OutgoingRelay>();
     const other = () => relayService((node === 0 ? this.follower : this.leader).redis);

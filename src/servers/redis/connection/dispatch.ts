@@ -523,7 +523,7 @@ export class Dispatcher {
     }
   }
 
-  /** Makes a command of a subscriber, or an EXEC that publishes, wait. @returns false if it does. */
+  /** @returns false if a subscriber's command, or an EXEC that publishes, cannot run now. */
   private passMessages(messages: GroupMessaging, entry: TableEntry, args: Args): boolean {
     const { client } = this;
     const { session } = client;

@@ -5,7 +5,8 @@ import { parseSlots } from "../../../base/slots.ts";
 import type { ClusterView } from "../../../replica/api/peer-api.ts";
 import type { GroupSummary } from "../../../storage/log/cluster-groups.ts";
 import type { Member } from "../../../storage/log/cluster-log.ts";
-import type { ClusterAccess, Relay } from "../cluster-api.ts";
+import type { Relay } from "../cluster-api.ts";
+import type { ClusterServices } from "../context.ts";
 import { FakeServer } from "../testing/fake.ts";
 import { localMessaging } from "../testing/messaging.ts";
 
@@ -51,9 +52,9 @@ function serverWith({ settings = {}, leads = true, slots = "0-9999", hasLeader =
     relay: () => relay,
     messagingFor: localMessaging,
     publishBeyond: () => {},
-  } as Partial<ClusterAccess>;
+  } as Partial<ClusterServices>;
   const reportSubscriptions = async (): Promise<unknown> => null;
-  const server = new FakeServer(settings, { ...access, reportSubscriptions } as ClusterAccess);
+  const server = new FakeServer(settings, { ...access, reportSubscriptions } as ClusterServices);
   const own = (text: string): void => {
     server.engine.slots.table = parseSlots(text);
     server.engine.report((observer) => observer.slotsChanged?.());

@@ -26,7 +26,7 @@ import { AclLog, noRefusals } from "../acl-log.ts";
 import { ClientAudit, type PendingAudit } from "../audit.ts";
 import { ClientEviction } from "../client-eviction.ts";
 import { idBaseOf } from "../client-ids.ts";
-import type { ClusterAccess, GroupMessaging } from "../cluster-api.ts";
+import type { GroupMessaging } from "../cluster-api.ts";
 import { serverCommands } from "../commands/index.ts";
 import { sentinelPortCommands } from "../commands/sentinel-port.ts";
 import type { ServerOptions } from "../config/options.ts";
@@ -39,6 +39,7 @@ import { queueCommand } from "../connection/transactions.ts";
 import type { ConnectionServer, ParkedConnection, Transport } from "../connection-api.ts";
 import type {
   ClientConnection,
+  ClusterServices,
   CommandTable,
   ConfigParameters,
   MonitorFeed,
@@ -89,7 +90,7 @@ const maxClientsText = "-ERR max number of clients reached\r\n";
 
 export class RedisServer implements ConnectionServer {
   engine: Engine;
-  readonly cluster: ClusterAccess | null;
+  readonly cluster: ClusterServices | null;
   readonly dataServer: ServerContext | null;
   relays = false;
   /** True once the node has begun to close its connections. See `clean-stop.ts`. */
@@ -170,7 +171,7 @@ export class RedisServer implements ConnectionServer {
 
   constructor(options: {
     readonly engine: Engine;
-    readonly cluster?: ClusterAccess | null;
+    readonly cluster?: ClusterServices | null;
     /** If set, this server serves the sentinel port. */
     readonly dataServer?: ServerContext | undefined;
     readonly host: Host;

@@ -20,11 +20,11 @@ import { OracleKeyspace } from "../../../state/commands/testing/oracle.ts";
 import { type LimitName, limitNames } from "../../../state/keyspace/encoding-limits.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import { widestLimits } from "../../../state/keyspace/memory-limits.ts";
-import type { ClusterAccess } from "../cluster-api.ts";
 import type { ServerOptions } from "../config/options.ts";
 import type { Connection } from "../connection/connection.ts";
 import { copyArgs } from "../connection/copy-args.ts";
 import type { Transport } from "../connection-api.ts";
+import type { ClusterServices } from "../context.ts";
 import type {
   Client,
   Engine,
@@ -417,7 +417,7 @@ export class FakeServer {
   readonly host = new FakeHost();
   readonly redis: RedisServer;
 
-  constructor(settings: ServerOptions = {}, cluster: ClusterAccess | null = null) {
+  constructor(settings: ServerOptions = {}, cluster: ClusterServices | null = null) {
     const { engine, host } = this;
     this.redis = new RedisServer({ engine, host, commands, settings, cluster });
   }

@@ -84,7 +84,7 @@ function waysTo(channel: string, key: string, number: number): [string, Command[
   ];
 }
 
-export interface MessageOptions {
+interface MessageOptions {
   /** The channel, which is also the prefix of the keys. */
   readonly channel: string;
   readonly nodeCount: number;
