@@ -180,22 +180,25 @@ test.each(["set a 1; publish news 1; set b 1", "multi; set a 1; publish news 1; 
 const megabyte = "x".repeat(1 << 20);
 
 /** Publishes to a subscriber of a follower, from a leader that queues at most 8 MiB for it. */
-async function flood(prepare: (group: ServerGroup) => unknown) {
+async function flood(prepare: (group: ServerGroup) => unknown, command = "publish news") {
   const group = await ServerGroup.open();
   Object.assign(group.servers[0].engine.memoryLimits, { temporaryMax: 8 << 20 });
   const publisher = group.connect(0);
   const subscriber = await group.clientWith(1, "subscribe news");
   await prepare(group);
   const beginMs = performance.now();
-  for (let n = 0; n < 16; n++) await publisher.call(`publish news ${megabyte}`);
+  for (let n = 0; n < 16; n++) await publisher.call(`${command} ${megabyte}`);
   const tookMs = performance.now() - beginMs;
   return { tookMs, reply: await subscriber.call("ping"), count: subscriber.pushes.length };
 }
 
-test("messages: publishers wait for a follower that is slow", async () => {
-  const slow = (group: ServerGroup) => Object.assign(group.links, { delayMs: () => 100 });
-  expect(await flood(slow)).toMatchObject({ reply: "pong ", count: 16 });
-});
+test.each(["publish news", "eval redis.call('publish','news',ARGV[1]) 0"])(
+  "messages: publishers wait for a follower that is slow: %s",
+  async (command) => {
+    const slow = (group: ServerGroup) => Object.assign(group.links, { delayMs: () => 100 });
+    expect(await flood(slow, command)).toMatchObject({ reply: "pong ", count: 16 });
+  },
+);
 
 test("messages: a follower that accepts nothing delays them for only a second", async () => {
   const { tookMs, reply } = await flood((group) => void pause(2500).then(group.isolate(1)));

@@ -71,7 +71,7 @@ import { needsConfirmation } from "./login.ts";
 import type { LookAhead } from "./look-ahead.ts";
 import { needsLostWatches, watchesLost } from "./lost-watches.ts";
 import type { ConnectionMemory } from "./memory.ts";
-import { followsMessages, isPublish, isSubscribe } from "./message-commands.ts";
+import { followsMessages, isPublish, isPublishingExec, isSubscribe } from "./message-commands.ts";
 import { checkedAgain } from "./permissions.ts";
 import type { ReplyQueue, WaitingCommand } from "./reply-queue.ts";
 import { mayWaitLong, runRead } from "./run-read.ts";
@@ -336,6 +336,7 @@ export class Dispatcher {
     }
     const spec = specFor(entry, args);
     const isWrite = entry.isWrite || spec !== entry.spec;
+    if (isWrite && spec.runsScripts && !this.mayPublish(entry, args)) return;
     if (isWrite && !this.requestTurn(entry, args)) return;
     const { engine } = this.server;
     const isRead =
@@ -509,8 +510,7 @@ export class Dispatcher {
     const publishes = isPublish(entry);
     const mustWait = server.monitors.size > 0 || this.relay?.inFlight === true;
     if (!order.idle && mustWait) client.waitWith("order", entry, args);
-    else if (publishes && server.messages?.mayPublish(client) === false)
-      client.waitWith("messages", entry, args);
+    else if (publishes && !this.mayPublish(entry, args)) return;
     else if (publishes && !this.confirmLeadership(true)) client.waitWith("barrier", entry, args);
     else if (order.idle) {
       entry.stats.calls++;
@@ -523,18 +523,21 @@ export class Dispatcher {
     }
   }
 
-  /** @returns false if a subscriber's command, or an EXEC that publishes, cannot run now. */
+  /** Makes a command that may publish wait if the followers are behind. @returns false if so. */
+  private mayPublish(entry: TableEntry, args: Args): boolean {
+    if (this.server.messages?.mayPublish(this.client) !== false) return true;
+    this.client.waitWith("messages", entry, args);
+    return false;
+  }
+
+  /** @returns false if a subscriber's command, or an EXEC that may publish, cannot run now. */
   private passMessages(messages: GroupMessaging, entry: TableEntry, args: Args): boolean {
     const { client } = this;
-    const { session } = client;
-    const publishes = entry.name === "exec" && session.transaction?.publishes === true;
-    if (!publishes && !followsMessages(entry, args, session)) return true;
-    if (!(publishes ? messages.mayPublish(client) : this.hasMessages || messages.catchUp(client))) {
-      client.waitWith("messages", entry, args);
-      return false;
-    }
-    if (!isSubscribe(entry) || messages.isReceiving) return true;
-    this.refuse(entry, noLeader);
+    if (isPublishingExec(entry, client.session)) return this.mayPublish(entry, args);
+    if (!followsMessages(entry, args, client.session)) return true;
+    if (!this.hasMessages && !messages.catchUp(client)) client.waitWith("messages", entry, args);
+    else if (isSubscribe(entry) && !messages.isReceiving) this.refuse(entry, noLeader);
+    else return true;
     return false;
   }
 

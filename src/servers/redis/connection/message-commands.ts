@@ -14,6 +14,12 @@ const leaving = new Set(["unsubscribe", "punsubscribe", "sunsubscribe"]);
 export const isPublish = ({ name }: TableEntry): boolean =>
   name === "publish" || name === "spublish";
 
+/** True for an EXEC that contains PUBLISH or a script. */
+export function isPublishingExec({ name }: TableEntry, { transaction }: Session): boolean {
+  if (name !== "exec" || transaction === null || transaction.aborted) return false;
+  return transaction.publishes || transaction.commands.some(({ spec }) => spec?.runsScripts);
+}
+
 export const isSubscribe = ({ name }: TableEntry): boolean => joining.has(name);
 
 /**
