@@ -38,7 +38,7 @@ import {
   nodes,
 } from "./options.ts";
 
-const clientPort = 6379;
+export const clientPort = 6379;
 export const password = "the-password";
 const etcdPorts = { etcd: [2379, 2379, 2379], etcdPeers: [2380, 2380, 2380] };
 const diskMebibytes = { etcd: 1024, node: hasOwnEtcd ? 1280 : 256 };

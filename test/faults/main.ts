@@ -19,6 +19,7 @@ import { Faults } from "./faults.ts";
 import { checkHealing, checkOutage } from "./healing.ts";
 import { checkLastingFault } from "./lasting.ts";
 import { MachineCluster } from "./machines.ts";
+import { MixedClients } from "./mixed.ts";
 import { checkMessages } from "./messages.ts";
 import { Network, program } from "./network.ts";
 import {
@@ -110,6 +111,7 @@ async function finishMessages(messages: MessageCheck): Promise<string[]> {
 /** @returns what went wrong. */
 async function round(number: number): Promise<string[]> {
   const clients = new Clients({ choices, marker, hosts, note });
+  const mixed = new MixedClients(hosts, marker);
   // Between groups, messages have no common order.
   const messages = groups.length === 1 ? await checkMessages(targets, tls, marker) : null;
   const wrong: string[] = [];
@@ -122,6 +124,8 @@ async function round(number: number): Promise<string[]> {
   mkdirSync(results);
   const history = join(results, "history");
   await clients.stop();
+  note(`mixed pipelines: ${await mixed.stop()} were right`);
+  wrong.push(...mixed.wrong);
   if (messages !== null) wrong.push(...(await finishMessages(messages)));
   await faults.decayEnded;
   wrong.push(...faults.decay.wrong, ...intruders.wrong);

@@ -4,10 +4,12 @@
  * @module
  */
 import { Agent } from "node:https";
+import { connect as connectTls } from "node:tls";
 import { SQS } from "@aws-sdk/client-sqs";
 import { Redis } from "ioredis";
 import { createClient } from "redis";
 import { pause } from "../../../src/platform/testing/wait.ts";
+import { MixedClient } from "../../support/mixed-client.ts";
 import type { Key } from "../../support/queues.ts";
 import { Client } from "../../support/resp.ts";
 import { consumers, type Ledger, type Workload, writers } from "./workloads.ts";
@@ -86,6 +88,14 @@ export class Application {
     return client.connect();
   };
 
+  private readonly connectMixed = async (key: string): Promise<MixedClient> => {
+    const to = { host: this.host, port: ports["tls-port"], ca: this.setup.ca, servername };
+    const client = new MixedClient(connectTls(to), key);
+    this.closers.push(() => client.close());
+    await client.start(login.username, login.password);
+    return client;
+  };
+
   /** Null while the node is stopping. */
   async connectPlain(): Promise<Client | null> {
     if (this.isStopping) return null;
@@ -96,8 +106,15 @@ export class Application {
   }
 
   async start(QueueUrl: string): Promise<void> {
-    const { connect, connectCaching, sqs } = this;
-    const site = { ledger: this.setup.ledger, sqs, QueueUrl, connect, connectCaching };
+    const { connect, connectCaching, connectMixed, sqs } = this;
+    const site = {
+      ledger: this.setup.ledger,
+      sqs,
+      QueueUrl,
+      connect,
+      connectCaching,
+      connectMixed,
+    };
     const open = (workload: Workload) => workload({ ...site, key: `app:${++lastKey}` });
     for (const [name, workload] of Object.entries(consumers))
       void this.repeat(name, await open(workload), false);

@@ -89,9 +89,8 @@ async function expectUndisturbed(ignored = ""): Promise<void> {
 }
 
 async function changingLeader(operation: () => Promise<unknown>): Promise<void> {
-  ledger.era++;
   await operation();
-  await expectUndisturbed("idleWaits").finally(() => ledger.era++);
+  await expectUndisturbed("idleWaits");
 }
 
 async function leader(): Promise<Machine> {

@@ -7,6 +7,7 @@ import assert from "node:assert/strict";
 import type { SQS } from "@aws-sdk/client-sqs";
 import type { Redis } from "ioredis";
 import { pause, until } from "../../../src/platform/testing/wait.ts";
+import type { MixedClient } from "../../support/mixed-client.ts";
 
 /** The operations that were acknowledged to the clients of all nodes. */
 export class Ledger {
@@ -16,8 +17,6 @@ export class Ledger {
   readonly taken = structuredClone(this.added);
   /** The number of messages that have been published on each channel. */
   readonly published = new Map<string, number>();
-  /** Odd while an operation may change the leader. */
-  era = 0;
 
   /** @returns the new value. */
   increment(key: string): number {
@@ -38,6 +37,7 @@ interface Site {
   connect(): Promise<Redis>;
   /** Opens a RESP3 client with a local cache. */
   connectCaching(): Promise<{ get(key: string): Promise<unknown> }>;
+  connectMixed(key: string): Promise<MixedClient>;
 }
 
 export type Workload = (site: Site) => Promise<(round: number) => Promise<unknown>>;
@@ -75,15 +75,32 @@ const optimisticLock: Workload = async ({ connect, ledger }) => {
   const key = "app:watched";
   await client.readonly();
   return async () => {
-    const { era } = ledger;
     const [, value] = await Promise.all([client.watch(key), client.get(key)]);
-    try {
-      const writing = client.multi().set(key, Number(value) + 1);
-      if ((await writing.exec()) !== null) ledger.increment(key);
-    } catch (error) {
-      const spansHandover = era % 2 === 1 || era !== ledger.era;
-      if (!spansHandover || !String(error).includes("WATCH_INTERRUPTED")) throw error;
-    }
+    const writing = client.multi().set(key, Number(value) + 1);
+    if ((await writing.exec()) !== null) ledger.increment(key);
+  };
+};
+
+/** Nearly always has a missing key watched, which another client briefly creates in odd rounds. */
+const longWatch: Workload = async ({ connect, key }) => {
+  const [client, other] = await Promise.all([connect(), connect()]);
+  return async (round) => {
+    await client.watch(key);
+    if (round % 2 === 1) await other.multi().set(key, round).del(key).exec();
+    await pause(100);
+    const reply = await client.multi().del(key).exec();
+    assert.deepEqual(reply, round % 2 === 1 ? null : [[null, 0]]);
+  };
+};
+
+const mixed: Workload = async ({ connect, connectMixed, key }) => {
+  const [publisher, client] = await Promise.all([connect(), connectMixed(key)]);
+  return async () => {
+    const { invalidations } = client;
+    await client.step((channel, message) => publisher.publish(channel, message));
+    const isInvalidated = () => client.invalidations > invalidations;
+    await until(async () => isInvalidated() || (await publisher.ping()) !== "PONG");
+    await pause(100);
   };
 };
 
@@ -202,6 +219,8 @@ export const writers = {
   pipeline,
   transactions,
   optimisticLock,
+  longWatch,
+  mixed,
   producer,
   idleWaits,
   cache,
