@@ -428,9 +428,11 @@ export class GroupEngine implements Engine {
       try {
         // The front end has checked the commands against the slots that the group had at the time.
         const hasLostSlot = this.slots.table?.some((owns, slot) => !owns && table?.[slot] !== 0);
-        if (hasLostSlot === true || this.deps.state.clientRefusal !== null)
-          throw watchInterrupted();
-        this.submitter.transaction(client, commands, watched);
+        if (hasLostSlot === true) throw watchInterrupted();
+        if (this.deps.state.clientRefusal === null)
+          this.submitter.transaction(client, commands, watched);
+        else if (client.takeTransactionBack?.() === true) client.completed(1);
+        else throw watchInterrupted();
       } catch (error) {
         this.failTransaction(client, error);
       }
@@ -450,6 +452,10 @@ export class GroupEngine implements Engine {
 
   watch(db: number, key: Uint8Array, scope: WatchScope = "value"): WatchToken {
     return this.reads.watched.watch(db, key, scope);
+  }
+
+  get watches(): Engine["watches"] {
+    return this.reads.watched;
   }
 
   status(): NodeStatus {

@@ -203,7 +203,7 @@ export const nodeErrors = {
   },
   WATCH_INTERRUPTED: {
     retryable: true,
-    what: "the node cannot tell whether a watched key has changed, for example after a failover",
+    what: "the node cannot tell whether a watched key has changed, because its slot has moved or the node has fallen behind",
     kept: "the transaction was not executed",
     todo: "start again with WATCH",
   },

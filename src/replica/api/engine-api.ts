@@ -89,6 +89,11 @@ export interface Client {
   runsQueued?(command: QueuedCommand): void;
   /** Reports that a transaction has run, or was skipped because a watched key has changed. */
   endsTransaction?(): void;
+  /**
+   * Called if a transaction with watches has had no effect, and only the next leader can run it.
+   * @returns true if the client will submit it there. `completed` then follows without a reply.
+   */
+  takeTransactionBack?(): boolean;
   /** With `probe.showsAll`, reports that a write starts. `args` is valid during the call. */
   runsWrite?(spec: CommandSpec, db: number, args: Args): void;
   /** Reports that one of this client's scripts called a command that its user may not run. */
@@ -214,6 +219,30 @@ export interface WatchToken {
   readonly key: Buffer;
   /** Stops watching. Must be called eventually, but not before `exec` completes. */
   release(): void;
+}
+
+export type WatchState = "unchanged" | "changed" | "unknown";
+
+/** What a node knows about a watched key after the log entry `index`. */
+export interface WatchMark {
+  readonly db: number;
+  readonly key: Buffer;
+  /** True if the key existed at the WATCH. No entry records its expiry, so EXEC must compare. */
+  readonly existed: boolean;
+  readonly state: WatchState;
+  readonly index: number;
+}
+
+/** Moves watches between the nodes of a group, in any role. No method reads from the disk. */
+export interface MovableWatches {
+  readonly appliedIndex: number;
+  mark(token: WatchToken): WatchMark;
+  /**
+   * Watches the key in the entries after both the mark and `appliedIndex`. If the mark is older,
+   * the caller must find out what happened in between, and report it with `end`.
+   */
+  follow(mark: WatchMark): WatchToken;
+  end(token: WatchToken, state: "changed" | "unknown"): void;
 }
 
 /**
@@ -568,6 +597,7 @@ export interface CommandEngine {
    * @throws CommandError if the record of the key cannot be read.
    */
   watch(db: number, key: Uint8Array, scope?: WatchScope): WatchToken;
+  readonly watches: MovableWatches;
 
   readonly blocked: BlockedClientsApi;
 

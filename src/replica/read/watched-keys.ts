@@ -16,7 +16,13 @@ import { flag } from "../../state/keyspace/resident/entries.ts";
 import type { WatchObserver } from "../../state/keyspace/resident/ports.ts";
 import { type ResidentSet, typeStream } from "../../state/keyspace/resident/resident.ts";
 import type { StateMachine } from "../../state/machine/machine.ts";
-import type { WatchScope, WatchToken } from "../api/engine-api.ts";
+import type {
+  MovableWatches,
+  WatchMark,
+  WatchScope,
+  WatchState,
+  WatchToken,
+} from "../api/engine-api.ts";
 import { readError } from "../prepare/admission.ts";
 
 /** Limits the watches that the FLUSHDB and SWAPDB commands of one log entry may examine. */
@@ -25,12 +31,14 @@ const keyBytesPerStep = 256;
 
 export class Token implements WatchToken, Watch {
   /** A token receives changes only while it is `unchanged`. */
-  state: "unchanged" | "changed" | "unknown" = "unchanged";
+  state: WatchState = "unchanged";
   /** The condition for the log, as of the last `WatchedKeys.hold`. */
   index = 0;
   ordinal = absentOrdinal;
   keyspace = 0;
   hash = 0;
+  /** Another node has checked the entries up to this one, which may precede the WATCH. */
+  checkedIndex = 0;
   readonly owner: WatchedKeys;
   readonly db: number;
   readonly key: Buffer;
@@ -60,7 +68,7 @@ export function watchInterrupted(): CommandError {
   return new CommandError(transactionRefused + new StrongroomError("WATCH_INTERRUPTED").explain());
 }
 
-export class WatchedKeys implements WatchObserver {
+export class WatchedKeys implements WatchObserver, MovableWatches {
   private readonly machine: StateMachine;
   private readonly resident: ResidentSet;
   private readonly readTime: () => number;
@@ -83,14 +91,40 @@ export class WatchedKeys implements WatchObserver {
     return token;
   }
 
+  get appliedIndex(): number {
+    return this.machine.appliedIndex;
+  }
+
+  mark({ db, key, existed, state, owner, checkedIndex }: Token): WatchMark {
+    // The token of a replaced engine has missed the entries that a snapshot contained.
+    const known = owner === this || state === "changed" ? state : "unknown";
+    return { db, key, existed, state: known, index: Math.max(checkedIndex, this.appliedIndex) };
+  }
+
+  follow({ db, key, existed, state, index }: WatchMark): Token {
+    const token = new Token(this, db, key, "value");
+    // `hold` looks up the real position.
+    if (existed) token.ordinal = 0;
+    token.checkedIndex = index;
+    token.state = state;
+    if (state === "unchanged") this.add(token);
+    return token;
+  }
+
+  /** True if the entry that is being applied says nothing about this watch. */
+  private precedes(token: Token): boolean {
+    return this.machine.appliedIndex < token.checkedIndex;
+  }
+
   /**
    * True if no key has changed so far. The tokens' conditions then describe the current state.
    * @throws CommandError if the answer is unknown.
    */
   hold(tokens: readonly Token[]): boolean {
     if (tokens.some(({ state }) => state === "changed")) return false;
-    if (tokens.some(({ state, owner }) => state === "unknown" || owner !== this))
-      throw watchInterrupted();
+    const isUnknown = (token: Token): boolean =>
+      token.state === "unknown" || token.owner !== this || this.precedes(token);
+    if (tokens.some(isUnknown)) throw watchInterrupted();
     return tokens.every((token) => this.renew(token));
   }
 
@@ -133,7 +167,7 @@ export class WatchedKeys implements WatchObserver {
   end(token: Token, state: "changed" | "unknown"): void {
     if (token.state !== "unchanged") return;
     token.state = state;
-    this.remove(token);
+    token.owner.remove(token);
   }
 
   private get all(): Token[] {
@@ -161,7 +195,7 @@ export class WatchedKeys implements WatchObserver {
     if (tokens === undefined) return;
     for (const token of tokens)
       if (token.keyspace === keyspace && token.key.compare(buffer, start, end) === 0)
-        this.end(token, "changed");
+        if (!this.precedes(token)) this.end(token, "changed");
   }
 
   /** As in Redis, a key is unchanged only if it is missing both before and afterwards. */
@@ -178,6 +212,7 @@ export class WatchedKeys implements WatchObserver {
   private move(token: Token): void {
     this.remove(token);
     this.add(token);
+    if (this.precedes(token)) return;
     const hasChanged = token.existed || this.exists(token);
     if (hasChanged !== false) this.end(token, hasChanged ? "changed" : "unknown");
   }
@@ -193,6 +228,7 @@ export class WatchedKeys implements WatchObserver {
   /** Another group can change the keys of a slot, and then return the slot. */
   keepSlots(owned: Uint8Array | null): void {
     if (owned === null) return;
-    for (const token of this.all) if (owned[slotOf(token.key)] === 0) this.end(token, "unknown");
+    for (const token of this.all)
+      if (owned[slotOf(token.key)] === 0 && !this.precedes(token)) this.end(token, "unknown");
   }
 }

@@ -5,6 +5,7 @@
  */
 
 import type { StrongroomError } from "../../base/errors.ts";
+import type { WatchMark, WatchState } from "../../replica/api/engine-api.ts";
 import type { ClusterView } from "../../replica/api/peer-api.ts";
 import type { PeerCall } from "../../replica/api/peer-call.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
@@ -47,6 +48,14 @@ export interface RelayedSession {
   readonly tracking: TrackedReads | null;
 }
 
+/** What the two ends of a relay tell each other about watches. See `SharedWatches`. */
+export type WatchMessage =
+  /** The list continues with these keys at position `from`. At position 0 they replace it. */
+  | { readonly kind: "keys"; readonly from: number; readonly marks: readonly WatchMark[] }
+  /** Asks whether an entry up to `index` has changed one of the keys from position `from` on. */
+  | { readonly kind: "question"; readonly from: number; readonly index: number }
+  | { readonly kind: "reply"; readonly index: number; readonly state: WatchState };
+
 /** Receives the events of one relayed client. */
 export interface RelayEvents {
   /** Called once the leader is ready to accept commands. */
@@ -72,6 +81,7 @@ export interface RelayEvents {
    * per byte.
    */
   changed(keys: readonly string[] | null): void;
+  watching(message: WatchMessage): void;
   /** Called when the leader accepts commands again after `congested`. */
   writable(): void;
   /**
@@ -95,6 +105,7 @@ export interface Relay {
   send(commands: Buffer): void;
   /** Changes the session for the commands sent after it. */
   update(session: RelayedSession): void;
+  sendWatches(message: WatchMessage): void;
   /** Reports that the client will send nothing more, so the leader cancels its blocking command. */
   abandon(): void;
   /** Allows the leader to send this many more bytes of replies. */

@@ -73,11 +73,10 @@ export interface Session {
   /** Set until the login has been checked against current users. See `connection/login.ts`. */
   provisional: { decideAgain(): void } | null;
   transaction: Transaction | null;
+  /** A relayed client has them on both nodes. See `connection/shared-watches.ts`. */
   watches: WatchToken[];
-  /** True if the client was watching keys when the leader changed. Its next EXEC must fail. */
-  hasLostWatches: boolean;
-  /** The watches of an EXEC that has not been answered yet. */
-  execWatches: readonly WatchToken[] | null;
+  /** An EXEC with watches that has not been answered yet. */
+  watchedExec: { readonly transaction: Transaction; readonly watches: WatchToken[] } | null;
   /** Set by READONLY, so that reads do not wait for a barrier. */
   localReads: boolean;
   /** The incarnation that led at the first PUBSUB after READONLY. */

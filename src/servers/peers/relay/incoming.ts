@@ -9,8 +9,9 @@
 import { StrongroomError } from "../../../base/errors.ts";
 import { outputGate } from "../../../base/output-gate.ts";
 import type { Chunk } from "../../../resp/pool.ts";
-import type { RelayedSession } from "../../redis/cluster-api.ts";
+import type { RelayedSession, WatchMessage } from "../../redis/cluster-api.ts";
 import type { Connection } from "../../redis/connection/connection.ts";
+import { SharedWatches } from "../../redis/connection/shared-watches.ts";
 import type { Transport } from "../../redis/connection-api.ts";
 import { addRelayed, applySession } from "../../redis/server/leadership.ts";
 import type { RedisServer } from "../../redis/server/server.ts";
@@ -19,8 +20,10 @@ import type { PeerStream, StreamEvents } from "../stream.ts";
 import {
   changedHead,
   decodeSession,
+  decodeWatches,
   encodeAnswered,
   encodeDrain,
+  encodeWatches,
   partHead,
   repliesHead,
   toLeader,
@@ -43,6 +46,7 @@ class IncomingRelay implements Transport, StreamEvents {
   private readonly server: RedisServer;
   private readonly stream: PeerStream;
   private readonly connection: Connection;
+  private readonly watches: SharedWatches;
   private readonly unsent = new Pieces(repliesHead, partHead);
   /** Changed keys that have not been reported to the other node. Null means all keys. */
   private changes: string[] | null = [];
@@ -66,6 +70,7 @@ class IncomingRelay implements Transport, StreamEvents {
     this.address = session.address;
     this.localAddress = session.localAddress;
     this.connection = addRelayed(server, this, session);
+    this.watches = new SharedWatches(server, this.connection.session, this);
     this.acknowledge();
   }
 
@@ -85,6 +90,7 @@ class IncomingRelay implements Transport, StreamEvents {
       return;
     }
     if (bytes[0] === toLeader.ended) this.isAbandoned = true;
+    else if (bytes[0] === toLeader.watches) this.watches.receive(decodeWatches(bytes));
     else {
       this.received++;
       connection.receive(bytes, 1, bytes.length);
@@ -98,8 +104,14 @@ class IncomingRelay implements Transport, StreamEvents {
     if (this.isAbandoned && connection.waitsToBlock) connection.closeAfterReplies();
     else if (this.isAbandoned) connection.unblock("closed");
     if (this.answered === received || this.unsent.bytes > 0 || !connection.quiet) return;
+    if (this.watches.hasQuestion) return;
     this.answered = received;
+    this.watches.share();
     this.stream.send(encodeAnswered(received, connection.session.db));
+  }
+
+  sendWatches(message: WatchMessage): void {
+    this.stream.send(encodeWatches(message));
   }
 
   drain(unfinished: readonly Buffer[] | null): void {
@@ -183,12 +195,14 @@ class IncomingRelay implements Transport, StreamEvents {
   }
 
   destroy(): void {
+    this.watches.close();
     // The client itself stays connected if only the leader has changed.
     const deposed = this.server.relays || this.isDraining;
     this.stream.close(deposed ? new StrongroomError("PEER_UNREACHABLE", "not the leader") : null);
   }
 
   closed(): void {
+    this.watches.close();
     this.connection.gone();
   }
 }

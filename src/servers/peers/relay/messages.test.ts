@@ -5,8 +5,10 @@ import {
   decodeChanged,
   decodeDrain,
   decodeSession,
+  decodeWatches,
   encodeAnswered,
   encodeDrain,
+  encodeWatches,
 } from "./messages.ts";
 
 const json = (value: unknown): Buffer => Buffer.from(JSON.stringify(value));
@@ -48,4 +50,31 @@ test("relay messages: a command that is given back keeps its size, whatever its 
   expect(decodeDrain(message)).toEqual(words);
   expect(decodeDrain(encodeDrain(null))).toBeNull();
   expect(() => decodeDrain(message.subarray(0, -1))).toThrow("PEER_REFUSED");
+});
+
+test("relay messages: one about watches is refused if any field has another type", () => {
+  const mark = {
+    db: 1,
+    key: Buffer.of(0, 255),
+    existed: true,
+    state: "changed",
+    index: 7,
+  } as const;
+  const keys = { kind: "keys", from: 2, marks: [mark] } as const;
+  const question = { kind: "question", from: 0, index: 9 } as const;
+  for (const message of [keys, question, { kind: "reply", index: 9, state: "unknown" } as const]) {
+    expect(decodeWatches(encodeWatches(message))).toEqual(message);
+    const sent = JSON.parse(encodeWatches(message).toString("utf8", 1));
+    const wrong = [undefined, null, -1, 0.5, [1], {}].flatMap((value) => [
+      ...Object.keys(sent).map((name) => ({ ...sent, [name]: value })),
+      ...Object.keys(mark).map((name) => ({
+        ...keys,
+        marks: [{ ...mark, key: "", [name]: value }],
+      })),
+    ]);
+    for (const one of [null, ...wrong]) {
+      const bytes = Buffer.concat([Buffer.of(5), json(one)]);
+      expect(() => decodeWatches(bytes), JSON.stringify(one)).toThrow("PEER_REFUSED");
+    }
+  }
 });

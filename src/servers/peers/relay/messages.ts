@@ -3,11 +3,13 @@
 //   to the leader    commands  0 | complete commands, perhaps in several messages
 //                    session   1 | a RelayedSession in JSON, for the commands that follow
 //                    ended     2 | the client has closed its side: it expects no more replies
+//                    watches   5 | a WatchMessage in JSON, with keys in base64
 //   to the follower  replies   0 | replies, or the end of one
 //                    answered  1 | number of `commands` messages u32 | database u16
 //                    part      2 | parts of replies; more follows
 //                    changed   3 | names of changed keys in JSON, one character per byte; null: all
 //                    drain     4 | a command, if any: (length u32 | word)*
+//                    watches   5 | as above
 //
 // The first message of the leader is `answered` for 0 messages: it accepts the client.
 /**
@@ -17,11 +19,19 @@
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
+import type { WatchMark } from "../../../replica/api/engine-api.ts";
 import { databasesMax } from "../../../state/keyspace/encoding-limits.ts";
-import type { RelayedSession, TrackedReads } from "../../redis/cluster-api.ts";
+import type { RelayedSession, TrackedReads, WatchMessage } from "../../redis/cluster-api.ts";
 
-export const toLeader = { commands: 0, session: 1, ended: 2 } as const;
-export const toFollower = { replies: 0, answered: 1, part: 2, changed: 3, drain: 4 } as const;
+export const toLeader = { commands: 0, session: 1, ended: 2, watches: 5 } as const;
+export const toFollower = {
+  replies: 0,
+  answered: 1,
+  part: 2,
+  changed: 3,
+  drain: 4,
+  watches: 5,
+} as const;
 
 /** Larger commands and replies are split, so that other clients need not wait for them. */
 export const pieceBytesMax = 64 * 1024;
@@ -81,6 +91,37 @@ export function decodeChanged(message: Buffer): string[] | null {
   const keys: unknown = JSON.parse(message.toString("utf8", 1));
   if (keys !== null && !isTexts(keys)) throw refused("keys");
   return keys;
+}
+
+export function encodeWatches(message: WatchMessage): Buffer {
+  const marks =
+    message.kind === "keys"
+      ? message.marks.map((mark) => ({ ...mark, key: mark.key.toString("base64") }))
+      : undefined;
+  return Buffer.from(String.fromCharCode(toLeader.watches) + JSON.stringify({ ...message, marks }));
+}
+
+const isPosition = (value: number): boolean => Number.isSafeInteger(value) && value >= 0;
+
+const isWatchState = (state: string): boolean =>
+  state === "unchanged" || state === "changed" || state === "unknown";
+
+function decodeMark(mark: (Omit<WatchMark, "key"> & { key: unknown }) | null): WatchMark {
+  if (typeof mark?.key !== "string") throw refused("watches");
+  const { db, key, existed, state, index } = mark;
+  if (!isDatabase(db) || typeof existed !== "boolean" || !isWatchState(state) || !isPosition(index))
+    throw refused("watches");
+  return { db, key: Buffer.from(key, "base64"), existed, state, index };
+}
+
+/** @throws PEER_REFUSED; SyntaxError if it is not JSON. */
+export function decodeWatches(message: Buffer): WatchMessage {
+  const { kind, from, marks, index, state } = JSON.parse(message.toString("utf8", 1)) ?? {};
+  if (kind === "keys" && isPosition(from) && Array.isArray(marks))
+    return { kind, from, marks: marks.map(decodeMark) };
+  if (kind === "question" && isPosition(from) && isPosition(index)) return { kind, from, index };
+  if (kind === "reply" && isPosition(index) && isWatchState(state)) return { kind, index, state };
+  throw refused("watches");
 }
 
 export function encodeDrain(unfinished: readonly Buffer[] | null): Buffer {

@@ -10,7 +10,7 @@ import { withTimeout } from "../../../base/timeout.ts";
 import { systemScheduler } from "../../../platform/process/scheduler.ts";
 import type { ClusterView } from "../../../replica/api/peer-api.ts";
 import type { Member } from "../../../storage/log/cluster-log.ts";
-import type { Relay, RelayEvents, RelayedSession } from "../../redis/cluster-api.ts";
+import type { Relay, RelayEvents, RelayedSession, WatchMessage } from "../../redis/cluster-api.ts";
 import type { PeerLink } from "../link.ts";
 import { serviceNumbers } from "../services.ts";
 import type { PeerStream, StreamEvents } from "../stream.ts";
@@ -19,6 +19,8 @@ import {
   decodeAnswered,
   decodeChanged,
   decodeDrain,
+  decodeWatches,
+  encodeWatches,
   endedHead,
   sessionHead,
   toFollower,
@@ -182,6 +184,10 @@ export class OutgoingRelay implements Relay, StreamEvents {
     this.stream?.send(sessionHead, Buffer.from(JSON.stringify(session)));
   }
 
+  sendWatches(message: WatchMessage): void {
+    this.stream?.send(encodeWatches(message));
+  }
+
   abandon(): void {
     this.stream?.send(endedHead);
   }
@@ -211,6 +217,10 @@ export class OutgoingRelay implements Relay, StreamEvents {
     }
     if (bytes[0] === toFollower.drain) {
       this.events.drain(decodeDrain(bytes));
+      return;
+    }
+    if (bytes[0] === toFollower.watches) {
+      this.events.watching(decodeWatches(bytes));
       return;
     }
     if (!this.accepted) {

@@ -315,7 +315,7 @@ test("relay: without a quorum, clients of both nodes get CLUSTERDOWN and stay", 
   for (const { transport } of clients) expect(transport.sent()).toBe("$1\r\n1\r\n");
 });
 
-test("relay: a transaction survives a short stall, but not the next leader", async () => {
+test("relay: a transaction survives a short stall, and a watch the next leader", async () => {
   const pair = new RelayPair();
   const client = pair.leader.connect();
   client.send("multi");
@@ -326,9 +326,23 @@ test("relay: a transaction survives a short stall, but not the next leader", asy
   let sent = "";
   for (; !/OK.*OK/s.test(sent); sent += client.transport.sent()) await pair.settle();
   expect(sent).toBe("+OK\r\n+QUEUED\r\n*1\r\n:1\r\n+OK\r\n");
+  client.call("set a 5");
   pair.views[0].stall(true);
-  pair.views[0].lead(1);
-  expect(client.call("multi", "incr a", "exec")).toContain("WATCH_INTERRUPTED");
+  for (const view of pair.views) view.lead(1);
+  client.send("multi", "incr a", "exec");
+  await pair.settle();
+  expect(client.transport.sent()).toBe("+OK\r\n+QUEUED\r\n*-1\r\n");
+});
+
+test("relay: the leader learns of CLIENT NO-TOUCH on an open relay", async () => {
+  const pair = new RelayPair();
+  const client = pair.follower.connect();
+  for (const line of ["get a", "client no-touch on", "get a"]) {
+    client.send(line);
+    await pair.settle();
+  }
+  const [relayed] = pair.leader.redis.clients.values();
+  expect(relayed.session.noTouch).toBe(true);
 });
 
 test("relay: a read that the leader cannot confirm gets CLUSTERDOWN", async () => {

@@ -7,11 +7,13 @@
 import type { ClusterView } from "../../../replica/api/peer-api.ts";
 import type { Member } from "../../../storage/log/cluster-log.ts";
 import type { ClusterServices } from "../../redis/context.ts";
+import type { RedisServer } from "../../redis/server/server.ts";
 import { FakeServer } from "../../redis/testing/fake.ts";
 import { localMessaging } from "../../redis/testing/messaging.ts";
 import { OtherNodeCalls } from "../other-nodes.ts";
 import { relayService } from "../relay/incoming.ts";
 import { OutgoingRelay, type RelayNetwork } from "../relay/outgoing.ts";
+import type { Service } from "../services.ts";
 import { PeerStream, type StreamLink } from "../stream.ts";
 
 function member(name: string): Member {
@@ -72,22 +74,73 @@ class FakeView implements ClusterView {
   }
 }
 
+/** Frames that are in flight. Calling one delivers it. */
+type Frames = { push(frame: () => void): unknown };
+
 /** Passes the frames of one stream to its other end. */
 class FakeLink implements StreamLink {
-  other: PeerStream | null = null;
-  private readonly frames: (() => void)[];
+  /** Null once the stream has ended here. Later frames are dropped, as on a real link. */
+  stream: PeerStream | null = null;
+  other: FakeLink | null = null;
+  private readonly frames: Frames;
 
-  constructor(frames: (() => void)[]) {
+  constructor(frames: Frames) {
     this.frames = frames;
   }
   send(type: number, _: number, ...parts: readonly Uint8Array[]): void {
     const bytes = Buffer.concat(parts);
     this.frames.push(() => {
-      this.other?.receive(type, bytes);
+      this.other?.stream?.receive(type, bytes);
       bytes.fill(0);
     });
   }
-  forget(): void {}
+  forget(): void {
+    this.stream = null;
+  }
+}
+
+function openStream(
+  frames: Frames,
+  request: Uint8Array,
+  events: PeerStream["events"],
+  service: Service,
+): PeerStream {
+  const links = [new FakeLink(frames), new FakeLink(frames)] as const;
+  const near = new PeerStream(links[0], 1);
+  const far = new PeerStream(links[1], 1);
+  Object.assign(links[0], { stream: near, other: links[1] });
+  Object.assign(links[1], { stream: far, other: links[0] });
+  near.events = events;
+  far.events = service(Buffer.from(request), far);
+  return near;
+}
+
+/** Implements `ClusterAccess.relay` in memory. @param serverOf - Finds the leader's server. */
+export function relayInMemory(
+  view: ClusterView,
+  frames: Frames,
+  serverOf: (leader: Member) => RedisServer,
+): ClusterAccess["relay"] {
+  const relays = new Set<OutgoingRelay>();
+  const network: RelayNetwork = {
+    view,
+    noLeaderMs: Number.NEGATIVE_INFINITY,
+    awaitedBytes: 0,
+    searching: new Set(),
+    connect: async (leader) => ({
+      open: (_, request, events) =>
+        openStream(frames, request, events, relayService(serverOf(leader))),
+    }),
+    ended: (relay) => relays.delete(relay),
+  };
+  view.onChange(() => {
+    for (const relay of [...relays]) relay.leaderChanged();
+  });
+  return (session, events) => {
+    const relay = new OutgoingRelay(network, session, events);
+    relays.add(relay);
+    return relay;
+  };
 }
 
 export class RelayPair {
@@ -108,29 +161,13 @@ export class RelayPair {
 
   private access(node: 0 | 1): ClusterServices {
     const view = this.views[node];
-    const relays = new Set<OutgoingRelay>();
-    const other = () => relayService((node === 0 ? this.follower : this.leader).redis);
-    const network: RelayNetwork = {
-      view,
-      noLeaderMs: Number.NEGATIVE_INFINITY,
-      awaitedBytes: 0,
-      searching: new Set(),
-      connect: async () => ({ open: (_, request, events) => this.open(request, events, other()) }),
-      ended: (relay) => relays.delete(relay),
-    };
-    view.onChange(() => {
-      for (const relay of [...relays]) relay.leaderChanged();
-    });
+    const other = () => (node === 0 ? this.follower : this.leader).redis;
     const unused = (): never => {
       throw new Error("not part of this test");
     };
     return {
       view,
-      relay: (session, events) => {
-        const relay = new OutgoingRelay(network, session, events);
-        relays.add(relay);
-        return relay;
-      },
+      relay: relayInMemory(view, this.frames, other),
       reportSubscriptions: async () => this.reportSubscriptions(node),
       otherNodes: new OtherNodeCalls(view, {
         atNode: async (_, call, ...[request]) => {
@@ -155,14 +192,7 @@ export class RelayPair {
     events: PeerStream["events"],
     service = relayService(this.leader.redis),
   ): PeerStream {
-    const links = [new FakeLink(this.frames), new FakeLink(this.frames)] as const;
-    const near = new PeerStream(links[0], 1);
-    const far = new PeerStream(links[1], 1);
-    links[0].other = far;
-    links[1].other = near;
-    near.events = events;
-    far.events = service(Buffer.from(request), far);
-    return near;
+    return openStream(this.frames, request, events, service);
   }
 
   /** Delivers some frames, and runs the jobs of both nodes. */

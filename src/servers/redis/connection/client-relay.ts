@@ -25,8 +25,8 @@
  *    leader hands back, without any effect, is repeated.
  * 3. The leader knows the client's user, database and protocol before it gets a command that
  *    depends on them.
- * 4. Watches and tracked keys exist only on the leader. When the relay ends, the EXEC of a watching
- *    client fails, and a tracking client is told to drop its cache.
+ * 4. Tracked keys exist only on the leader, so a tracking client is told to drop its cache when the
+ *    relay ends. Watches exist on both nodes, and outlast the relay (`shared-watches.ts`).
  *
  * Example: the leader crashes while one client's INCR is in flight, and another client is idle. The
  * INCR may or may not be in the log, and neither an error nor a second attempt would be safe. So
@@ -44,14 +44,14 @@ import type { Args } from "../../../state/commands/args.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import { discardReply } from "../../../state/machine/discard.ts";
 import { originOf } from "../client-ids.ts";
-import type { Relay, RelayEvents, RelayedSession } from "../cluster-api.ts";
+import type { Relay, RelayEvents, RelayedSession, WatchMessage } from "../cluster-api.ts";
 import type { ConnectionServer, PauseReason } from "../connection-api.ts";
 import type { ClientConnection, TableEntry, Transaction } from "../context.ts";
 import { showRelayed } from "../monitor/monitor.ts";
 import { isStateless, mayBlock, specFor } from "./command-checks.ts";
-import { loseWatches } from "./lost-watches.ts";
 import { QueuedReplies } from "./queued-replies.ts";
-import { subscriptions } from "./session.ts";
+import { subscriptions, unwatchAll } from "./session.ts";
+import { SharedWatches } from "./shared-watches.ts";
 
 /** Commands are sent at the end of a tick, or earlier if they reach this size. */
 const collectedBytesMax = 64 * 1024;
@@ -95,6 +95,8 @@ export interface RelayedConnection extends ClientConnection {
   repeat(words: readonly Buffer[]): void;
   /** Passes the replies to the socket. */
   flush(): void;
+  /** Reports the connection's memory, which may cause it to be closed. */
+  countMemory(): void;
 }
 
 export class ClientRelay implements RelayEvents {
@@ -112,6 +114,8 @@ export class ClientRelay implements RelayEvents {
   private readonly queued = new QueuedReplies();
   /** True if the leader is watching keys for the client. */
   private watches = false;
+  /** Null while the relay is closed, or if the client has ended its watches on this node. */
+  private shared: SharedWatches | null = null;
   /** True while the leader does not know the prefixes that the client is already tracking. */
   private missesChanges = false;
   /** The session on the leader. */
@@ -149,7 +153,7 @@ export class ClientRelay implements RelayEvents {
     if (entry.name === "config|set") return this.changesShared(args);
     if (entry.spec === null) return leaderCommands.has(entry.name) || this.joinsPipeline(entry);
     // A local read could return a value that is older than the WATCH.
-    if (!localReads || this.watches || entry.isWrite) return true;
+    if (!localReads || this.watches || this.watchesAlone || entry.isWrite) return true;
     return specFor(entry, args) !== entry.spec || !this.server.cluster!.view.mayReadLocally;
   }
 
@@ -176,6 +180,37 @@ export class ClientRelay implements RelayEvents {
     if (entry.name === "select") this.executes = true;
   }
 
+  /** True if the client has watches that the leader does not know yet. */
+  private get watchesAlone(): boolean {
+    return this.client.session.watches.length > 0 && this.shared?.isShared !== true;
+  }
+
+  /**
+   * Gives the leader the watches from before this relay, if the command depends on them.
+   * @returns false if the command must wait until the relay is idle.
+   */
+  shareWatches({ name }: TableEntry): boolean {
+    if (!this.watchesAlone || (name !== "exec" && name !== "watch")) return true;
+    this.watches = true;
+    this.shared?.share();
+    this.requestAnswer();
+    return false;
+  }
+
+  watching(message: WatchMessage): void {
+    this.shared?.receive(message);
+    if (message.kind !== "keys") return;
+    if (this.shared?.hasQuestion === true) this.requestAnswer();
+    this.client.countMemory();
+  }
+
+  /** Keeps the relay in flight until the leader has dealt with everything that was sent. */
+  private requestAnswer(): void {
+    this.begin();
+    // The leader responds even to an empty message.
+    this.relay?.send(Buffer.alloc(0));
+  }
+
   /** True if CONFIG SET names a parameter that all nodes share. */
   private changesShared(args: Args): boolean {
     for (let i = 0; i < args.count; i += 2)
@@ -198,7 +233,9 @@ export class ClientRelay implements RelayEvents {
 
   private open(): void {
     this.known = this.present;
-    this.relay = this.server.cluster!.relay(this.known, this);
+    const relay = this.server.cluster!.relay(this.known, this);
+    this.relay = relay;
+    this.shared = new SharedWatches(this.server, this.client.session, relay);
   }
 
   private get present(): RelayedSession {
@@ -220,11 +257,12 @@ export class ClientRelay implements RelayEvents {
   /** Tells the leader about session changes made by local commands such as SELECT. */
   private update(): void {
     const { protocol, session } = this.client;
-    const { db, name, tracking } = session;
+    const { db, name, tracking, noTouch } = session;
     const known = this.known as RelayedSession;
     const isSame = db === known.db && protocol === known.protocol && name === known.name;
     const isTracked = tracking !== null || known.tracking !== null;
-    if (isSame && session.user.name === known.user && !isTracked) return;
+    if (isSame && session.user.name === known.user && noTouch === known.noTouch && !isTracked)
+      return;
     const { present } = this;
     if (isTracked && JSON.stringify(present) === JSON.stringify(known)) return;
     this.flush();
@@ -244,9 +282,7 @@ export class ClientRelay implements RelayEvents {
     this.flush();
     this.known = this.present;
     this.relay?.update(this.known);
-    this.begin();
-    // The leader responds even to an empty message.
-    this.relay?.send(Buffer.alloc(0));
+    this.requestAnswer();
     while (this.inFlight) await this.event();
   }
 
@@ -271,7 +307,10 @@ export class ClientRelay implements RelayEvents {
     const { transaction } = client.session;
     if (transaction !== null) this.submitQueued(transaction, entry.name === "exec");
     else if (entry.name === "watch") this.watches = true;
-    else if (entry.name === "unwatch") this.watches = false;
+    else if (entry.name === "unwatch") {
+      this.watches = false;
+      if (this.watchesAlone) unwatchAll(client.session);
+    }
     this.begin();
     showRelayed(this.server, client, entry, args);
     // As on the leader, the socket keeps reading, so that it notices when the client disconnects.
@@ -304,6 +343,8 @@ export class ClientRelay implements RelayEvents {
   unwatch(): void {
     if (!this.watches) return;
     this.watches = false;
+    this.shared?.close();
+    this.shared = null;
     // The user may not be allowed to run UNWATCH.
     this.drain(null);
   }
@@ -318,7 +359,6 @@ export class ClientRelay implements RelayEvents {
   /** Closes the idle relay. The client's next command opens another one, if it still needs one. */
   private leave(): void {
     const wasTracked = this.isOpen || this.missesChanges;
-    if (this.watches) loseWatches(this.client.session);
     this.close();
     if (wasTracked) this.renewTracking();
     this.client.resume("leader");
@@ -359,7 +399,6 @@ export class ClientRelay implements RelayEvents {
 
   opened(): void {
     this.isOpen = true;
-    if (this.client.session.watches.length > 0) loseWatches(this.client.session);
     if (this.missesChanges) this.renewTracking();
     this.client.resume("leader");
     this.wake();
@@ -414,7 +453,8 @@ export class ClientRelay implements RelayEvents {
   /** Ends the session on the leader, as RESET and closing the connection do. */
   close(): void {
     this.relay?.close();
-    this.relay = null;
+    this.shared?.close();
+    this.relay = this.shared = null;
     this.unread = 0;
     this.isOpen = this.inFlight = this.isDraining = this.watches = this.missesChanges = false;
     this.client.refresh();

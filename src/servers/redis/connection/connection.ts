@@ -219,7 +219,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
       this.memory.disconnectForInput();
     else if (this.transport.unsentBytes <= this.input.bytes) this.acceptReplies();
     if (!this.closed && !this.needsInput) this.pauseReading();
-    this.memory.count(this.wait, this.dispatch.relay);
+    this.countMemory();
   }
 
   private acceptReplies(): void {
@@ -353,6 +353,22 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
     else this.wait.repeat(waitingCommand(table, entry, Args.from(words)));
   }
 
+  takeTransactionBack(): boolean {
+    const { session, server, wait } = this;
+    const entry = server.table.byName("exec");
+    if (session.watchedExec === null || wait.kind !== "order" || entry === null) return false;
+    Object.assign(session, session.watchedExec, { watchedExec: null });
+    this.refresh();
+    entry.stats.calls--;
+    const args = Args.of(server.table.renames.nameOf("exec"));
+    wait.repeat(waitingCommand(server.table, entry, args), "order");
+    return true;
+  }
+
+  countMemory(): void {
+    this.memory.count(this.wait, this.dispatch.relay);
+  }
+
   /** Called when this node has stopped being the leader. */
   renewTracking(): void {
     if (this.session.tracking !== null && !this.relayed) this.dispatch.ownRelay().renewTracking();
@@ -475,7 +491,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
       this.closeAfterReplies();
     } else if (this.input.hasEnded) this.inputEnded();
     else this.resumeReading();
-    this.memory.count(this.wait, this.dispatch.relay);
+    this.countMemory();
   }
 
   private resumeReading(): void {

@@ -69,7 +69,6 @@ import { copyArgs } from "./copy-args.ts";
 import { FastCommands } from "./fast-commands.ts";
 import { needsConfirmation } from "./login.ts";
 import type { LookAhead } from "./look-ahead.ts";
-import { needsLostWatches, watchesLost } from "./lost-watches.ts";
 import type { ConnectionMemory } from "./memory.ts";
 import { followsMessages, isPublish, isPublishingExec, isSubscribe } from "./message-commands.ts";
 import { checkedAgain } from "./permissions.ts";
@@ -203,7 +202,7 @@ export class Dispatcher {
   /** Counts writes as answered, and writes the replies that were waiting for them. */
   completed(count: number): void {
     this.order.completed += count;
-    if (this.client.session.execWatches !== null) releaseExecWatches(this.client.session);
+    if (this.client.session.watchedExec !== null) releaseExecWatches(this.client.session);
     if (this.tracked && this.order.isAnswered) this.server.tracking.noteAnswered(this.client);
     if (this.order.waiting > 0) this.answerDue();
   }
@@ -275,10 +274,8 @@ export class Dispatcher {
     client.lastCommand = found.name;
     if (session.replies === "skip" && !this.beginSkip(found, args)) return;
     const { transaction } = session;
-    const isLost = needsLostWatches(session, found);
-    const relay = server.relays && !isLost ? this.ownRelay() : null;
+    const relay = server.relays ? this.ownRelay() : null;
     if (relay?.needs(found, args)) this.sendToLeader(relay, found, args);
-    else if (isLost && found.name === "exec") this.refuse(found, watchesLost);
     else if (transaction !== null && isQueued(found)) this.queue(transaction, found, args);
     else if (found.spec !== null) this.performData(found, args, session.db);
     else if (found.server?.when === "deferred") this.performDeferred(found, args);
@@ -310,6 +307,7 @@ export class Dispatcher {
     else if (!order.idle && !relay.inFlight) client.waitWith("order", entry, args);
     else if (client.transport.isDraining && mayBlock(entry, args)) this.giveBack(entry, args);
     else if (!relay.ready()) client.waitWith("leader", entry, args);
+    else if (!relay.shareWatches(entry)) client.waitWith("order", entry, args);
     else {
       // Only the replies of `acknowledge` can be waiting here, and the leader repeats them.
       if (order.waiting > 0) order.clear();
@@ -544,7 +542,8 @@ export class Dispatcher {
   private performServer(entry: TableEntry, args: Args): void {
     const { client } = this;
     const { messages } = this.server;
-    const reads = isReadingExec(entry, client.session);
+    // On a deposed leader, WATCH would take earlier writes of its successor for changes.
+    const reads = isReadingExec(entry, client.session) || entry.name === "watch";
     const isWatched = entry.name === "exec" && client.session.watches.length > 0;
     const begins = entry.name === "multi" && client.session.transaction === null;
     const waits = isWatched || (this.relay?.inFlight === true && !begins);

@@ -22,8 +22,7 @@ export function newSession(users: UserDirectory): Session {
     usesCertificate: false,
     transaction: null,
     watches: [],
-    hasLostWatches: false,
-    execWatches: null,
+    watchedExec: null,
     localReads: false,
     countingLeader: null,
     subscriptionReport: "done",
@@ -62,12 +61,11 @@ export function needsChecks(session: Session): boolean {
 export function unwatchAll(session: Session): void {
   for (const token of session.watches) token.release();
   session.watches = [];
-  session.hasLostWatches = false;
 }
 
 export function releaseExecWatches(session: Session): void {
-  for (const token of session.execWatches ?? []) token.release();
-  session.execWatches = null;
+  for (const token of session.watchedExec?.watches ?? []) token.release();
+  session.watchedExec = null;
 }
 
 /** Frees the queued commands and the watches of a closed connection. */

@@ -87,9 +87,12 @@ export class WaitState {
     this.held ??= command;
   }
 
-  /** Makes the command on which the connection is blocked run again. */
-  repeat(command: WaitingCommand): void {
-    if (this.current === "blocked") this.held = command;
+  /**
+   * Makes the command for whose reply the connection waits run again.
+   * @param during - The wait that the command has caused.
+   */
+  repeat(command: WaitingCommand, during: "blocked" | "order" = "blocked"): void {
+    if (this.current === during) this.held = command;
   }
 
   /** Ends the wait. @returns the command that must run again. */

@@ -2,6 +2,8 @@
  * The names and memory use of the keys that a connection watches.
  * @module
  */
+import { shortNameBytesMax } from "../../../base/long-names.ts";
+import { nameOverheadBytes } from "../client-eviction.ts";
 import type { WatchToken } from "../engine-api.ts";
 
 interface Watched {
@@ -19,4 +21,23 @@ export function watchedBy(watches: readonly WatchToken[]): Watched {
   const found = watched.get(watches) ?? { names: new Set<string>(), bytes: 0 };
   watched.set(watches, found);
   return found;
+}
+
+/** Watching a key twice is harmless, so long names are not compared, and have an empty name. */
+function nameOf(db: number, key: Buffer): string {
+  return key.length > shortNameBytesMax ? "" : `${db} ${key.toString("latin1")}`;
+}
+
+export function isWatched(watches: readonly WatchToken[], db: number, key: Buffer): boolean {
+  const name = nameOf(db, key);
+  return name !== "" && watchedBy(watches).names.has(name);
+}
+
+export function addWatch(watches: WatchToken[], token: WatchToken): void {
+  const known = watchedBy(watches);
+  const name = nameOf(token.db, token.key);
+  watches.push(token);
+  known.names.add(name);
+  // Both the connection and the engine keep a table of the keys.
+  known.bytes += token.key.length + name.length + 2 * nameOverheadBytes;
 }

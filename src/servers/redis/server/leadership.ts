@@ -7,7 +7,6 @@ import type { UserDirectory } from "../../../state/acl/directory.ts";
 import { User } from "../../../state/acl/user.ts";
 import { countFollowers, type RelayedSession } from "../cluster-api.ts";
 import type { Connection } from "../connection/connection.ts";
-import { loseWatches } from "../connection/lost-watches.ts";
 import { isSentinelListener } from "../connection/message-commands.ts";
 import { subscriptions } from "../connection/session.ts";
 import type { Transport } from "../connection-api.ts";
@@ -36,7 +35,7 @@ export function followLeadership(server: LedServer): void {
     const isLogging = leads || isHandingOver;
     const hasTerm = leads || isStalled;
     if (wasLogging && !isLogging) steps.push(closeIfBlocked);
-    if (hadTerm && !hasTerm) steps.push(dropWatches, isHandingOver ? drainRelay : closeRelay);
+    if (hadTerm && !hasTerm) steps.push(isHandingOver ? drainRelay : closeRelay);
     // Once the lease has expired, another leader may change what these clients have cached.
     const serves = leads && !isStalled;
     if (served && !serves) steps.push(isStalled ? dropCache : (client) => client.renewTracking());
@@ -85,10 +84,6 @@ function closeIfWaiting(server: ServerContext, client: Connection): void {
   server.host.disconnected(client.address, "this node is cut off from its group");
   client.flush();
   client.kill();
-}
-
-function dropWatches({ session }: Connection): void {
-  if (session.watches.length > 0) loseWatches(session);
 }
 
 function drainRelay({ transport }: Connection): void {

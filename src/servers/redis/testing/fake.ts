@@ -230,6 +230,21 @@ export class FakeEngine implements Engine {
     return token;
   }
 
+  /** There is no log, so a key is followed from the moment at which its mark arrives. */
+  readonly watches: Engine["watches"] = {
+    appliedIndex: 0,
+    mark: (token) => {
+      const state = this.version(token) === this.tokens.get(token) ? "unchanged" : "changed";
+      return { db: token.db, key: token.key, existed: false, state, index: 0 };
+    },
+    follow: ({ db, key, state }) => {
+      const token = this.watch(db, key);
+      if (state !== "unchanged") this.watches.end(token, state);
+      return token;
+    },
+    end: (token, state) => void this.tokens.set(token, state),
+  };
+
   /** Applies the oldest writes and replies. */
   apply(count = Number.POSITIVE_INFINITY): void {
     for (let done = 0; done < count && this.pending.length > 0; done++) {

@@ -27,14 +27,14 @@ export const exec = command({
     if (transaction.aborted)
       throw new CommandError("EXECABORT Transaction discarded because of previous errors.");
     prepareExec(server, client, args);
-    if (watches.length > 0) session.execWatches = watches;
+    if (watches.length > 0) session.watchedExec = { transaction, watches };
     try {
       if (client.submitExec(transaction, watches) !== "waiting") return;
     } catch (error) {
       releaseExecWatches(session);
       throw error;
     }
-    Object.assign(session, { transaction, watches, execWatches: null });
+    Object.assign(session, { transaction, watches, watchedExec: null });
     client.refresh();
   },
 });

@@ -2,10 +2,8 @@
  * WATCH key [key ...]. +OK. If one of these keys changes, EXEC aborts.
  * @module
  */
-import { shortNameBytesMax } from "../../../../base/long-names.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
-import { nameOverheadBytes } from "../../client-eviction.ts";
-import { watchedBy } from "../../connection/watched.ts";
+import { addWatch, isWatched, watchedBy } from "../../connection/watched.ts";
 import { command } from "../define.ts";
 
 /** Maximum number of keys that one connection may watch. */
@@ -32,13 +30,8 @@ export const watch = command({
       throw new CommandError("ERR too many watched keys");
     for (let i = 0; i < args.count; i++) {
       const key = args.bytes(i);
-      // Watching a key twice is harmless, so long names are not compared.
-      const name = key.length > shortNameBytesMax ? "" : `${session.db} ${key.toString("latin1")}`;
-      if (name !== "" && known.names.has(name)) continue;
-      session.watches.push(server.engine.watch(session.db, key));
-      known.names.add(name);
-      // Both the connection and the engine keep a table of the keys.
-      known.bytes += key.length + name.length + 2 * nameOverheadBytes;
+      if (!isWatched(session.watches, session.db, key))
+        addWatch(session.watches, server.engine.watch(session.db, key));
     }
     reply.ok();
   },

@@ -57,7 +57,10 @@ function clientsSection(server: ServerContext): Field[] {
   const all = [...clients.values()].map(({ stats }) => stats);
   const input = all.map(({ queryBytes, queryRoomBytes }) => queryBytes + queryRoomBytes);
   const output = all.map(({ outputBytes }) => outputBytes);
-  const sessions = [...clients.values()].map(({ session }) => session);
+  // The watches of a relayed client are counted on its own node.
+  const sessions = [...clients.values()].flatMap(({ session, relayed }) =>
+    relayed ? [] : session,
+  );
   const watched = sessions.map(({ watches }) => watches.length).filter((count) => count > 0);
   const blocked = engine.blocked.figures();
   const { actions, leftMs } = pause.status;
