@@ -203,7 +203,7 @@ export const nodeErrors = {
   },
   WATCH_INTERRUPTED: {
     retryable: true,
-    what: "the node cannot tell whether a watched key has changed, because its slot has moved or the node has fallen behind",
+    what: "the node cannot tell whether a watched key has changed, as after a slot migration",
     kept: "the transaction was not executed",
     todo: "start again with WATCH",
   },

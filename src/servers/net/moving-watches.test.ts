@@ -135,7 +135,8 @@ test.each(Array.from({ length: sized(1, 20) }, (_, n) => n + 1))(
     };
     const outcomes = new Set<string>();
     const judging = [2, 4, 6, 8, 10, 12].map(async (db, n) => {
-      const [client, writer] = [group.connect(n % 3), group.connect(below(3))];
+      const client = group.connect(n % 3);
+      const writer = group.connect(below(3));
       await Promise.all([client(`select ${db}`), writer(`select ${db}`)]);
       const model = new Model();
       await repeat(async () => {
@@ -252,9 +253,11 @@ test.each([0, 1, 2])(
     const { engine } = group.nodes[0].node;
     const { exec: submit } = engine;
     engine.exec = (...all) => {
-      void group.nodes[0].run("eval", "redis.call('set', 'a', 1) redis.call('flushdb')", "0");
-      queueMicrotask(() => void group.handOver(1));
-      return submit.apply(engine, all);
+      void group.connect(0)(noise);
+      const outcome = submit.apply(engine, all);
+      group.cluster.group.mayLead = (nodeId) => nodeId === "b";
+      void group.nodes[0].node.cluster?.resign();
+      return outcome;
     };
     expect(await client("multi; incr n; exec; incr n")).toBe("+OK +QUEUED *1 :1 :2");
     expect(await leaderOf(group.nodes)).toBe(group.nodes[1]);

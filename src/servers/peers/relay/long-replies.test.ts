@@ -121,7 +121,7 @@ test("long replies: commands still run if the client closes its side during the 
   expect(client.transport.ended).toBe(true);
 });
 
-test("long replies: a client that sends faster than it reads stays below the input limit", async () => {
+test("long replies: a client that reads slowly stays below the input limit", async () => {
   const { pair, client, handOver, read, readAll } = await notReading();
   Object.assign(pair.follower.redis.limits, { waitingBytesMax: 1_500_000 });
   client.send("get a", "get a", "get a");
