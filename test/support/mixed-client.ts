@@ -17,6 +17,8 @@ export class WrongReply extends Error {
 const largeBytes = 1 << 20;
 /** Together, the echoed texts of a pipeline exceed the buffers of both sockets. */
 const textBytes = 64 * 1024;
+/** Only some pipelines are that long, because they take much CPU time. */
+const longEvery = 8;
 const publishMs = 5;
 let connections = 0;
 
@@ -74,19 +76,18 @@ export class MixedClient {
   async step(publish: (channel: string, message: string) => Promise<unknown>): Promise<void> {
     const { small } = this;
     const round = String(++this.rounds);
+    const isLong = this.rounds % longEvery === 0;
     const text = round.padEnd(textBytes, "-");
     const part = (n: number): Exchange[] => [
       [["GET", `${this.key}:large`], `$${this.large}`],
+      [["EXISTS", small], round === "1" && n === 0 ? ":0" : ":1"],
       [["SET", small, `${round}.${n}`], "+OK"],
       [["GET", small], `$${round}.${n}`],
       [["STRLEN", `${this.key}:large`], `:${largeBytes}`],
     ];
     // A follower answers ECHO itself, so it has to wait for the leader's replies.
-    const echoes = Array<Exchange>(this.rounds % 4 === 0 ? 96 : 1).fill([
-      ["ECHO", text],
-      `$${text}`,
-    ]);
-    const parts = Array.from({ length: this.rounds % 4 === 0 ? 6 : 2 }, (_, n) => part(n));
+    const echoes = Array<Exchange>(isLong ? 80 : 1).fill([["ECHO", text], `$${text}`]);
+    const parts = Array.from({ length: isLong ? 5 : 1 }, (_, n) => part(n));
     // The publisher's errors say nothing about this connection.
     const timer = setInterval(() => publish(this.channel, "hello").catch(() => {}), publishMs);
     await this.exchange([...parts.flat(), ...echoes]).finally(() => clearInterval(timer));

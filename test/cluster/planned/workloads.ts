@@ -100,7 +100,7 @@ const mixed: Workload = async ({ connect, connectMixed, key }) => {
     await client.step((channel, message) => publisher.publish(channel, message));
     const isInvalidated = () => client.invalidations > invalidations;
     await until(async () => isInvalidated() || (await publisher.ping()) !== "PONG");
-    await pause(100);
+    await pause(150);
   };
 };
 
