@@ -235,10 +235,9 @@ export interface WatchMark {
 
 /** Moves watches between the nodes of a group, in any role. No method reads from the disk. */
 export interface MovableWatches {
-  readonly appliedIndex: number;
   mark(token: WatchToken): WatchMark;
   /**
-   * Watches the key in the entries after both the mark and `appliedIndex`. If the mark is older,
+   * Watches the key in the entries after both the mark and the applied index. If the mark is older,
    * the caller must find out what happened in between, and report it with `end`.
    */
   follow(mark: WatchMark): WatchToken;

@@ -91,14 +91,11 @@ export class WatchedKeys implements WatchObserver, MovableWatches {
     return token;
   }
 
-  get appliedIndex(): number {
-    return this.machine.appliedIndex;
-  }
-
   mark({ db, key, existed, state, owner, checkedIndex }: Token): WatchMark {
     // The token of a replaced engine has missed the entries that a snapshot contained.
     const known = owner === this || state === "changed" ? state : "unknown";
-    return { db, key, existed, state: known, index: Math.max(checkedIndex, this.appliedIndex) };
+    const index = Math.max(checkedIndex, this.machine.appliedIndex);
+    return { db, key, existed, state: known, index };
   }
 
   follow({ db, key, existed, state, index }: WatchMark): Token {

@@ -5,65 +5,26 @@
 // @module-tag virtual-time
 // @module-tag slow
 import { expect, onTestFinished, test } from "vitest";
-import { closeAll, inStep, leaderOf, TestCluster } from "../../cluster/testing/nodes.ts";
-import type { TestNode } from "../../node/testing/harness.ts";
+import { inStep, leaderOf } from "../../cluster/testing/nodes.ts";
 import { chooser } from "../../platform/testing/chooser.ts";
 import { sized } from "../../platform/testing/sized.ts";
 import { pause, until } from "../../platform/testing/wait.ts";
-import { commands } from "../../state/commands/table.ts";
-import { relayInMemory } from "../peers/testing/relay-pair.ts";
-import type { ClusterAccess } from "../redis/cluster-api.ts";
 import type { Connection } from "../redis/connection/connection.ts";
 import { catchUpMsMax } from "../redis/connection/shared-watches.ts";
-import { RedisServer } from "../redis/server/server.ts";
 import { FakeTransport } from "../redis/testing/fake.ts";
-import { nodeHost } from "./host.ts";
+import { ServerGroup } from "./testing/server-group.ts";
 
-const host = nodeHost((error) => expect.unreachable(String(error)));
 const exec = "multi; set result 1; exec";
 const ran = "+OK +QUEUED *1 +OK";
 const aborted = "+OK +QUEUED *-1";
 /** Fails the logged conditions of every transaction that watches a missing key. */
 const noise = "select 15; set other 1; flushdb";
 
-class Group {
-  readonly cluster = new TestCluster();
-  readonly nodes: TestNode[] = [];
-  /** For each node, what it awaits before it applies another node's entry. */
-  readonly entryDelays = [0, 1, 2].map(() => async (): Promise<unknown> => null);
-  frameDelayMs = (): number => 0;
-  private readonly servers = new Map<string, RedisServer>();
-
-  static async open(): Promise<Group> {
-    const group = new Group();
-    onTestFinished(async () => {
-      for (const server of group.servers.values()) server.close();
-      await closeAll(group.nodes);
-    });
-    for (const name of "abc") await group.add(name);
-    return group;
-  }
-
-  private async add(name: string): Promise<void> {
-    const { cluster, nodes, servers } = this;
-    const number = nodes.length;
-    const parts = cluster.slowParts(name, 0, async () => void (await this.entryDelays[number]()));
-    nodes.push(await cluster.open(name, { flushBytes: 1 << 20 }, { cluster: parts }));
-    const { engine, cluster: view } = nodes[number].node;
-    const waiting: (() => void)[] = [];
-    const push = (frame: () => void): void => {
-      waiting.push(frame);
-      setTimeout(() => waiting.shift()?.(), this.frameDelayMs());
-    };
-    const relay = relayInMemory(view!, { push }, ({ nodeId }) => servers.get(nodeId)!);
-    const access = { view, relay, appliedBy: () => 0 } as unknown as ClusterAccess;
-    servers.set(name, new RedisServer({ engine, cluster: access, host, commands, settings: {} }));
-  }
-
+class Group extends ServerGroup {
   /** @returns a function that sends commands separated by semicolons, and returns the replies. */
-  connect(node: number): (text: string) => Promise<string> {
+  session(node: number): (text: string) => Promise<string> {
     const transport = Object.assign(new FakeTransport(), { followsNoRedirection: true } as const);
-    const connection = this.servers.get("abc"[node])!.connect(transport) as Connection;
+    const connection = this.servers[node].connect(transport) as Connection;
     transport.connection = connection;
     return async (text) => {
       const bytes = Buffer.from(`${text.replaceAll("; ", "\r\n")}\r\n`);
@@ -75,12 +36,6 @@ class Group {
       }
       return transport.sent().trim().replaceAll("\r\n", " ");
     };
-  }
-
-  async handOver(to: number): Promise<void> {
-    this.cluster.group.mayLead = (nodeId) => nodeId === "abc"[to];
-    await (await leaderOf(this.nodes)).node.cluster?.resign();
-    await until(() => this.nodes[to].node.cluster?.hasTakenOver === true);
   }
 
   /** Stops a follower from applying entries. @returns a function that lets it continue. */
@@ -127,7 +82,7 @@ test.each(Array.from({ length: sized(1, 20) }, (_, n) => n + 1))(
     const random = chooser(seed);
     const below = (limit: number): number => Math.floor(random() * limit);
     const group = await Group.open();
-    group.frameDelayMs = () => below(4);
+    group.links.delayMs = () => below(4);
     group.entryDelays.fill(async () => below(8) === 0 && pause(below(20)));
     let isRunning = true;
     const repeat = async (step: () => Promise<unknown>): Promise<void> => {
@@ -135,8 +90,8 @@ test.each(Array.from({ length: sized(1, 20) }, (_, n) => n + 1))(
     };
     const outcomes = new Set<string>();
     const judging = [2, 4, 6, 8, 10, 12].map(async (db, n) => {
-      const client = group.connect(n % 3);
-      const writer = group.connect(below(3));
+      const client = group.session(n % 3);
+      const writer = group.session(below(3));
       await Promise.all([client(`select ${db}`), writer(`select ${db}`)]);
       const model = new Model();
       await repeat(async () => {
@@ -158,7 +113,7 @@ test.each(Array.from({ length: sized(1, 20) }, (_, n) => n + 1))(
     });
     let increments = 0;
     const counting = [0, 1, 2].map((node) => {
-      const client = group.connect(node);
+      const client = group.session(node);
       return repeat(async () => {
         const value = Number((await client("watch n; get n")).split(" ")[2] ?? 0);
         const reply = await client(`multi; set n ${value + 1}; exec`);
@@ -166,7 +121,7 @@ test.each(Array.from({ length: sized(1, 20) }, (_, n) => n + 1))(
         if (reply === ran) increments++;
       });
     });
-    const noisy = group.connect(1);
+    const noisy = group.session(1);
     const handOvers = async (): Promise<void> => {
       for (let turn = 1; turn <= 30 && isRunning; turn++)
         await pause(below(150)).then(() => group.handOver((turn + below(2)) % 3));
@@ -178,7 +133,7 @@ test.each(Array.from({ length: sized(1, 20) }, (_, n) => n + 1))(
     });
     expect(outcomes.size).toBe(2);
     expect(increments).toBeGreaterThan(20);
-    expect((await group.connect(0)("get n")).split(" ")[1]).toBe(String(increments));
+    expect((await group.session(0)("get n")).split(" ")[1]).toBe(String(increments));
   },
 );
 
@@ -192,10 +147,10 @@ const changes = [
 
 test.each(changes)("moving watches: a failover after %s and %s", async (before, change, reply) => {
   const group = await Group.open();
-  const clients = [group.connect(1), group.connect(2)];
-  await group.connect(0)(before);
+  const clients = [group.session(1), group.session(2)];
+  await group.session(0)(before);
   for (const client of clients) await client("watch k");
-  await group.connect(0)(change);
+  await group.session(0)(change);
   await group.cluster.kill(group.nodes[0]);
   await leaderOf(group.nodes.slice(1));
   for (const client of clients) expect(await client(exec)).toBe(reply);
@@ -205,11 +160,11 @@ test.each(changes)(
   "moving watches: the client's node is behind the next leader, after %s and %s",
   async (before, change, reply) => {
     const group = await Group.open();
-    const client = group.connect(2);
+    const client = group.session(2);
     const resume = group.stall(2);
-    await group.connect(0)(`flushdb; set k 0; del k; ${before}`);
+    await group.session(0)(`flushdb; set k 0; del k; ${before}`);
     await client("watch k");
-    await group.connect(0)(change);
+    await group.session(0)(change);
     await group.handOver(1);
     setTimeout(resume, 500);
     expect(await client(exec)).toBe(reply);
@@ -220,14 +175,14 @@ test.each(changes)(
   "moving watches: the client's node is ahead of the leader's report, after %s and %s",
   async (before, change, reply) => {
     const group = await Group.open();
-    const client = group.connect(2);
+    const client = group.session(2);
     await client(`${before}; get other`);
     const watching = client("watch k");
-    group.frameDelayMs = () => 200;
+    group.links.delayMs = () => 200;
     await pause(20);
-    await group.connect(0)(change);
+    await group.session(0)(change);
     await watching;
-    group.frameDelayMs = () => 0;
+    group.links.delayMs = () => 0;
     await group.handOver(2);
     expect(await client(exec)).toBe(reply);
   },
@@ -235,7 +190,7 @@ test.each(changes)(
 
 test("moving watches: EXEC gets an error if the client's node does not catch up", async () => {
   const group = await Group.open();
-  const client = group.connect(2);
+  const client = group.session(2);
   await client("watch k");
   const resume = group.stall(2);
   await group.handOver(1);
@@ -248,12 +203,12 @@ test.each([0, 1, 2])(
   "moving watches: the next leader runs an EXEC of node %i that must be proposed again",
   async (node) => {
     const group = await Group.open();
-    const client = group.connect(node);
+    const client = group.session(node);
     await client("watch k");
     const { engine } = group.nodes[0].node;
     const { exec: submit } = engine;
     engine.exec = (...all) => {
-      void group.connect(0)(noise);
+      void group.session(0)(noise);
       const outcome = submit.apply(engine, all);
       group.cluster.group.mayLead = (nodeId) => nodeId === "b";
       void group.nodes[0].node.cluster?.resign();
@@ -266,7 +221,7 @@ test.each([0, 1, 2])(
 
 test("moving watches: a slot that has left and returned leaves the watch in doubt", async () => {
   const group = await Group.open();
-  const clients = [0, 1, 2].map((node) => group.connect(node));
+  const clients = [0, 1, 2].map((node) => group.session(node));
   for (const client of clients) await client("watch k");
   await group.handOver(1);
   const { slots } = group.nodes[1].node.engine;
@@ -281,9 +236,9 @@ test.each([
   ["set k4999 1", aborted],
 ])("moving watches: thousands of keys move, and then %s", async (change, reply) => {
   const group = await Group.open();
-  const client = group.connect(2);
+  const client = group.session(2);
   await client(`watch ${Array.from({ length: 5000 }, (_, n) => `k${n}`).join(" ")}`);
   await group.handOver(1);
-  await group.connect(0)(change);
+  await group.session(0)(change);
   expect(await client(exec)).toBe(reply);
 });

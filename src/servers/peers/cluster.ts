@@ -31,7 +31,7 @@ const drainWait = { pollMs: 5, deadlineMs: 2000 } as const;
 const appliedCall = definePeerCall(
   "applied",
   { idempotent: true },
-  async ({ engine }: RedisServer) => engine.status().appliedIndex,
+  async ({ engine }: RedisServer) => engine.appliedIndex,
 );
 
 type Network = Pick<PeerConnections, "serve" | "linkTo" | "isBusy">;

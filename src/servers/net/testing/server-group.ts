@@ -113,8 +113,8 @@ export class ServerGroup {
   readonly entryDelays = names.map(() => async (): Promise<unknown> => null);
 
   /** The first node is the leader. */
-  static async open(): Promise<ServerGroup> {
-    const group = new ServerGroup();
+  static async open<Group extends ServerGroup>(this: new () => Group): Promise<Group> {
+    const group = new this();
     onTestFinished(() => group.close());
     for (const number of names.keys()) await group.start(number);
     return group;

@@ -116,7 +116,7 @@ function openStream(
 }
 
 /** Implements `ClusterAccess.relay` in memory. @param serverOf - Finds the leader's server. */
-export function relayInMemory(
+function relayInMemory(
   view: ClusterView,
   frames: Frames,
   serverOf: (leader: Member) => RedisServer,

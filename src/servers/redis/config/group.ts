@@ -64,5 +64,5 @@ export function applyGroupSettings({ users, settings, cluster }: ServerContext):
 export async function awaitFollowers({ cluster, engine }: ServerContext): Promise<void> {
   const count = countFollowers(cluster);
   if (count > 0)
-    await cluster?.applied(engine.status().appliedIndex, count, followersMsMax, () => false);
+    await cluster?.applied(engine.appliedIndex, count, followersMsMax, () => false);
 }

@@ -124,7 +124,7 @@ export class SharedWatches {
     for (const mark of marks) addWatch(session.watches, watches.follow(mark));
     this.list = session.watches;
     this.count = session.watches.length;
-    const index = watches.appliedIndex;
+    const index = this.server.engine.appliedIndex;
     if (!marks.some((mark) => mark.state === "unchanged" && mark.index < index)) return;
     this.awaitedIndex = index;
     this.other.sendWatches({ kind: "question", from, index });
@@ -140,7 +140,7 @@ export class SharedWatches {
   private reply(question: { from: number; index: number }, waitedMs: number): void {
     const { engine, host } = this.server;
     const { from, index } = question;
-    const isBehind = engine.watches.appliedIndex < index;
+    const isBehind = engine.appliedIndex < index;
     if (isBehind && waitedMs < catchUpMsMax) {
       const pollMs = Math.min(Math.max(waitedMs, 1), pollMsMax);
       this.cancelPoll = host.later(pollMs, () => this.reply(question, waitedMs + pollMs));

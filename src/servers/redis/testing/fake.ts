@@ -232,7 +232,6 @@ export class FakeEngine implements Engine {
 
   /** There is no log, so a key is followed from the moment at which its mark arrives. */
   readonly watches: Engine["watches"] = {
-    appliedIndex: 0,
     mark: (token) => {
       const state = this.version(token) === this.tokens.get(token) ? "unchanged" : "changed";
       return { db: token.db, key: token.key, existed: false, state, index: 0 };

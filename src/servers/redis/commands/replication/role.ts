@@ -15,13 +15,13 @@ function writeFollower({ reply, server }: Call): void {
   reply.bulkText(master?.host ?? "");
   reply.integer(master?.port ?? 0);
   reply.bulkText(isUp ? "connected" : "connect");
-  reply.integer(server.engine.status().appliedIndex);
+  reply.integer(server.engine.appliedIndex);
 }
 
 function writeLeader({ reply, server }: Call, replicas: readonly ClusterNode[]): void {
   reply.array(3);
   reply.bulkText("master");
-  reply.integer(server.engine.status().appliedIndex);
+  reply.integer(server.engine.appliedIndex);
   reply.array(replicas.length);
   for (const { host, port, offset } of replicas) {
     reply.array(3);

@@ -21,7 +21,7 @@ function waitFor(
   const { cluster, engine, clients } = server;
   if (cluster === null) return answer(0);
   const gone = (): boolean => !clients.has(client.id);
-  return cluster.applied(engine.status().appliedIndex, count, timeoutMs, gone).then(answer);
+  return cluster.applied(engine.appliedIndex, count, timeoutMs, gone).then(answer);
 }
 
 /** Waits until all writes so far are durable, or replies with 0 after the timeout. */

@@ -83,7 +83,7 @@ function describe(
   const { self } = cluster.view;
   const nodes = members.map((member): ClusterNode => {
     const isSelf = member.incarnation === self.incarnation;
-    const applied = isSelf ? server.engine.status().appliedIndex : cluster.appliedBy(member);
+    const applied = isSelf ? server.engine.appliedIndex : cluster.appliedBy(member);
     return {
       id: nodeIdOf(server, member),
       ...splitAddress(addressOf(member, tls)),
