@@ -225,6 +225,16 @@ export class Leadership {
     if (this.log.leads) await this.log.resign(successor);
   }
 
+  /**
+   * Like `resign`, but a node that has just been elected takes over first. Otherwise, the failover
+   * that chose it would count as lost, and would depose the successor in turn.
+   */
+  async resignOnRequest(successor?: string): Promise<void> {
+    if (!this.log.leads || successor === this.log.self.incarnation) return;
+    await withTimeout(this.replica.node.scheduler, outcomeMsMax, this.registering);
+    await this.resign(successor);
+  }
+
   private async drained(): Promise<void> {
     const { proposer, node, state } = this.replica;
     if (state.haltedBy !== null) return;

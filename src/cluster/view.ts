@@ -322,10 +322,11 @@ export class MemberView implements ClusterMembership {
   async stepAside(): Promise<void> {
     if (this.membership !== null) this.membership.isLeaving = true;
     await this.service?.replica.backup?.finish();
-    if (this.service !== null) await whileLogResponds(this.service.replica, this.resign());
+    if (this.service === null || this.membership === null) return;
+    await whileLogResponds(this.service.replica, this.membership.leadership.resign());
   }
 
   async resign(successor?: string): Promise<void> {
-    await this.membership?.leadership.resign(successor);
+    await this.membership?.leadership.resignOnRequest(successor);
   }
 }

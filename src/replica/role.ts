@@ -46,6 +46,8 @@ import type { CommandBlocks } from "./shared/command-blocks.ts";
 type RoleDeps = Pick<ReplicaParts, "node" | "machine" | "proposer" | "engine" | "entryGuard">;
 
 export class Role {
+  /** How often this replica has begun to propose writes as the leader. */
+  timesLed = 0;
   private readonly state: StateHolder;
   private readonly deps: RoleDeps;
   private readonly blocks: CommandBlocks;
@@ -119,6 +121,7 @@ export class Role {
   lead(): void {
     assert(this.deps.entryGuard.omittedFrom === 0, "the leader's verdict is not in the log");
     this.state.change({ kind: "lead" });
+    this.timesLed++;
     this.deps.proposer.hold(false);
   }
 

@@ -50,6 +50,7 @@ interface StatusSource {
   readonly log: GroupLog;
   readonly cluster: ClusterLog | null;
   readonly clusterRole: ClusterRole;
+  readonly role: { readonly timesLed: number };
   readonly erasures?: { readonly summary: ErasureSummary | null };
   readonly backup: Pick<GroupBackup, "status"> | null;
   readonly redisReplicas?: RedisReplicas | null;
@@ -175,6 +176,7 @@ function roleOf(group: StatusSource, log: ClusterLog): ClusterStatus {
   const plaintextInEtcd = plaintextIn(log, group);
   return {
     role: reach.isLeader ? "leader" : "follower",
+    timesLed: group.role.timesLed,
     cutOff: reach.loss?.explain() ?? null,
     leader: log.leader?.nodeId ?? null,
     incapable: incapacityOf(group),

@@ -121,6 +121,8 @@ export interface ScrubStatus {
 export interface ClusterStatus {
   /** The role is `leader` only with a valid leader lease. */
   readonly role: "leader" | "follower";
+  /** How often the node has become the leader since it opened its store. */
+  readonly timesLed: number;
   /** Set if the node has neither been the leader nor reached it for 5 s; otherwise null. */
   readonly cutOff: string | null;
   /** Id of the leader, or null if there is none. */

@@ -2,6 +2,8 @@
  * Transfers a group's leadership to a given node. Hazard: the leader's resignation is only the
  * first step. A slow successor may lose the election, and the winner reports itself as a follower
  * until it has registered. A client that got its reply before then would ask again.
+ * If two transfers overlap, the first one's successor may lead only for a moment. That counts as
+ * success, because the two would otherwise keep deposing each other's successors.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
@@ -24,7 +26,7 @@ export const resignCall = definePeerCall(
 );
 
 /**
- * Resolves once `successor`, which may be this node, is the leader and accepts writes.
+ * Resolves once `successor`, which may be this node, has accepted writes as the leader.
  * @throws CLUSTER_NO_SUCCESSOR, CLUSTER_HANDOVER_FAILED; PEER_UNREACHABLE if the successor is down.
  */
 export async function transferLeadership(
@@ -34,14 +36,18 @@ export async function transferLeadership(
 ): Promise<void> {
   const { nodeId, incarnation } = successor;
   let resignations = 0;
+  let timesLedBefore: number | undefined;
   const policy = { ...electionWait, progress: () => resignations };
   const leads = await waitUntil(ports, policy, async () => {
     const { state, cluster, writesRefused } = await view.statusOf(successor);
     if (state !== "serving")
       throw new StrongroomError("CLUSTER_NO_SUCCESSOR", `node ${nodeId} is ${state}`);
+    const timesLed = cluster?.timesLed ?? 0;
+    timesLedBefore ??= timesLed;
     if (cluster?.role === "leader") return true;
     const { leader } = view;
     if (leader === null || leader.nodeId === nodeId) return false;
+    if (timesLed > timesLedBefore) return true;
     try {
       // Such a successor would make the whole group refuse writes until it resigns.
       if (writesRefused !== undefined && (await view.statusOf(leader)).writesRefused === undefined)
