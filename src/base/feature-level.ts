@@ -50,6 +50,8 @@ const featureLevels = {
   "repeated-last-epoch": 3,
   /** The last group of a cluster deletes its row of slots, and so accepts commands across slots. */
   "undivided-slots": 4,
+  /** RESTORE and FUNCTION RESTORE accept payloads of RDB version 15. */
+  "rdb-version-15": 4,
 } as const;
 
 export type Feature = keyof typeof featureLevels;
@@ -77,6 +79,7 @@ const summaries: Readonly<Record<Feature, string>> = {
   "checked-counters": "safe handling of exhausted counters",
   "repeated-last-epoch": "safe handling of exhausted counters",
   "undivided-slots": "commands across slots after a cluster has shrunk to one group",
+  "rdb-version-15": "RESTORE and MIGRATE from Redis 8.10",
 };
 
 /** Describes the changes that a database at this level lacks. */

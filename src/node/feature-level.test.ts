@@ -25,6 +25,7 @@ import { RespWriter } from "../resp/writer.ts";
 import { listedCommands } from "../state/acl/catalog.ts";
 import { Args } from "../state/commands/args.ts";
 import type { CommandSpec } from "../state/commands/command.ts";
+import { sealParts } from "../state/commands/rdb/payload.ts";
 import { commandNamed } from "../state/commands/table.ts";
 import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
 import { convertDirectory } from "./open.ts";
@@ -324,4 +325,21 @@ test("feature level: JSON and search keep their earlier answers until the raise"
       expect.soft(await client.send(row[0]), row[0]).toEqual(row[level]);
     }
   }
+});
+
+test("feature level: payloads of RDB version 15 are accepted from level 4 on", async () => {
+  const started = await openTestNode(new MemoryDisk(), {}, notRaised);
+  const restore = (type: number, version: number) =>
+    started.run("restore", "k", "0", sealParts([Buffer.of(type, 1, 118)], version), "replace");
+  const restoreFunctions = () => started.run("function", "restore", sealParts([], 15));
+  await raise(started, 3);
+  expect(await restore(0, 15)).toContain("payload version");
+  expect(await restoreFunctions()).toContain("payload version");
+  await raise(started, 4);
+  expect(await restore(0, 15)).toContain("OK");
+  expect(await restoreFunctions()).toContain("OK");
+  expect(await restore(29, 15)).toContain("a compact hash");
+  expect(await restore(0, 16)).toContain("payload version");
+  expect(await started.run("get", "k")).toContain("v");
+  await started.node.close();
 });

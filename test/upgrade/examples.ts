@@ -23,6 +23,8 @@ export const writeOnlyUser = ["write-only", "on", "%W~*", "+@all"];
 const repeated = (count: number, call: string): string =>
   `EVAL for\tn=1,${count}\tdo\tredis.call(${call})\tend 1 NAME`;
 const vector = "6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2";
+/** A Lua expression for the payload of a string, with RDB version 15. */
+const version15 = "string.char(0,1,118,15,0,138,140,171,190,183,148,119,54)";
 const jsonIndex = "FT.CREATE NAME ON JSON PREFIX 1 NAME SCHEMA";
 const newOptions = (words: string) =>
   ({
@@ -99,6 +101,10 @@ const table: Record<Exclude<Feature, WithoutExample>, Omit<Example, "feature">> 
       XTRIM NAME MAXLEN 9 ACKED`,
     // Only the costs and the stored records differ.
     results: [/,0,1,1,1,OK,98,[^,]+,99-0,/, /,0,1,1,1,OK,98,[^,]+,99-0,/],
+  },
+  "rdb-version-15": {
+    commands: `EVAL return\tredis.call('restore',KEYS[1],0,${version15},'replace') 1 NAME`,
+    results: [/payload version or checksum are wrong/, /^OK$/],
   },
 };
 

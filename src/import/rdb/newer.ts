@@ -7,6 +7,7 @@
 import { StrongroomError } from "../../base/errors.ts";
 import { crc64 } from "../../state/commands/rdb/crc64.ts";
 import {
+  compactHashTypes,
   footerBytes,
   isKnownVersion,
   sealParts,
@@ -18,7 +19,6 @@ import type { Typed } from "./chunks.ts";
 const redis = { version: 14, typeMax: 28 } as const;
 const valkey = { version: 80, typeMax: 22 } as const;
 
-const compactHashTypes = [29, 30, 31, 32];
 const compactHashOpcode = 242;
 
 export const isOfValkey = (version: number): boolean => version >= valkey.version;

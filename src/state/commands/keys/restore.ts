@@ -15,10 +15,14 @@ import { type CommandContext, defineCommand } from "../command.ts";
 import { syntaxError } from "../errors.ts";
 import { expireAtMax } from "../expiry.ts";
 import { decodePaid, sizeOf, storeLoaded } from "../rdb/loading.ts";
-import { isPayload, rdbType } from "../rdb/payload.ts";
+import { isCompactHash, isPayload, rdbType } from "../rdb/payload.ts";
 
 /** The first byte of a compressed string in a payload. */
 const compressedMark = 0xc3;
+
+const compactHashError =
+  "ERR Bad data format: RESTORE cannot read a compact hash of Redis 8.10, and has changed " +
+  "nothing. Copy the key with HGETALL and HSET, or with strongroom import";
 
 interface Parsed {
   readonly key: Buffer;
@@ -58,7 +62,9 @@ function run({ db }: CommandContext, parsed: Parsed, reply: Reply): void {
   if (ttl < 0n) throw new CommandError("ERR Invalid TTL value, must be >= 0");
   const payload = args.bytes(2);
   db.budget.pay(payload.length * commandPrice.checksumByte);
-  if (!isPayload(payload)) throw new CommandError("ERR DUMP payload version or checksum are wrong");
+  if (!isPayload(payload, db))
+    throw new CommandError("ERR DUMP payload version or checksum are wrong");
+  if (isCompactHash(payload)) throw new CommandError(compactHashError);
   const loaded = decodePaid(db, payload);
   if (loaded === null) throw new CommandError("ERR Bad data format");
   // The sum wraps at 64 bits, as in Redis. Such a key expires immediately.

@@ -3,6 +3,7 @@
  * (cluster.c of Redis 7.0).
  * @module
  */
+import type { Features } from "../../../base/feature-level.ts";
 import { crc64 } from "./crc64.ts";
 import { encodeString } from "./strings.ts";
 
@@ -84,9 +85,23 @@ export const isKnownVersion = (found: number): boolean => found <= 14 || found =
 export const versionIn = (payload: Buffer): number =>
   payload.readUInt16LE(payload.length - footerBytes);
 
-/** True if version and checksum are valid. */
-export function isPayload(payload: Buffer): boolean {
+/** The version of Redis 8.10, which adds compact hashes and keeps the layout of all other types. */
+const compactHashVersion = 15;
+export const compactHashTypes: readonly number[] = [29, 30, 31, 32];
+
+/** True if a valid payload holds a compact hash, which Strongroom cannot read. */
+export const isCompactHash = (payload: Buffer): boolean =>
+  versionIn(payload) === compactHashVersion && compactHashTypes.includes(payload[0]);
+
+/**
+ * True if version and checksum are valid.
+ * @param features - Without them, only the versions that every feature level accepts are valid.
+ */
+export function isPayload(payload: Buffer, features?: Features): boolean {
   const footerAt = payload.length - footerBytes;
-  if (footerAt < 0 || !isKnownVersion(payload.readUInt16LE(footerAt))) return false;
+  if (footerAt < 0) return false;
+  const version = versionIn(payload);
+  const isNewer = version === compactHashVersion && features?.has("rdb-version-15") === true;
+  if (!isKnownVersion(version) && !isNewer) return false;
   return crc64(payload, footerAt + 2) === payload.readBigUInt64LE(footerAt + 2);
 }

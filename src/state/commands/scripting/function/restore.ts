@@ -5,9 +5,8 @@
  * https://redis.io/docs/latest/commands/function-restore/
  * @module
  */
-import type { Budget } from "../../../keyspace/budget.ts";
 import { CommandError } from "../../../keyspace/errors.ts";
-import { defineCommand } from "../../command.ts";
+import { type CommandContext, defineCommand } from "../../command.ts";
 import { subcommandSyntax } from "../../container.ts";
 import { footerBytes, isPayload } from "../../rdb/payload.ts";
 import { RdbReader } from "../../rdb/strings.ts";
@@ -24,9 +23,11 @@ interface Parsed {
 }
 
 /** The sources in a payload. @throws CommandError */
-function sourcesOf(budget: Budget, payload: Buffer): Buffer[] {
+function sourcesOf({ keyspace }: CommandContext, payload: Buffer): Buffer[] {
+  const { budget } = keyspace;
   budget.pay(payload.length / 2);
-  if (!isPayload(payload)) throw new CommandError("ERR DUMP payload version or checksum are wrong");
+  if (!isPayload(payload, keyspace))
+    throw new CommandError("ERR DUMP payload version or checksum are wrong");
   const content = payload.subarray(0, payload.length - footerBytes);
   const reader = new RdbReader(content, 0);
   const sources: Buffer[] = [];
@@ -66,7 +67,7 @@ export const restore = defineCommand<Parsed>({
   },
   run(context, { payload, policy }, reply) {
     const { scripts } = innerOf(context);
-    const added = sourcesOf(context.keyspace.budget, payload).map((source) =>
+    const added = sourcesOf(context, payload).map((source) =>
       readLibrary(context.keyspace, scripts, source),
     );
     addLibraries(context.keyspace, scripts, added, policy);
