@@ -97,7 +97,7 @@ async function untilOnline(node: Client): Promise<number> {
 
 async function cutOver(nodes: readonly Client[], followed: Client, { client }: Follower) {
   for (const node of nodes) await node.call("CLIENT", "PAUSE", 3_600_000, "WRITE");
-  expect((await infoOf(followed, "replication")).strongroom_role).toBe("leader");
+  expect((await infoOf(followed, "replication")).strongroom_leader).toBe("1");
   await untilCaughtUp(followed, 1);
   await client.call("REPLICAOF", "NO", "ONE");
 }
@@ -126,7 +126,7 @@ test("redis replicas: Redis follows through a failover and takes over without a 
 
   await cluster.kill(leader);
   await application.progressed();
-  const leads = async () => (await infoOf(followed, "replication")).strongroom_role === "leader";
+  const leads = async () => (await infoOf(followed, "replication")).strongroom_leader === "1";
   if (!(await leads())) await followed.call("CLUSTER", "FAILOVER");
   await until(leads);
   await application.progressed();

@@ -33,12 +33,12 @@ test.each([
   expect(answerOf(new RelayPair().follower)).not.toBe(expected);
 });
 
-test("identity: ROLE, SENTINEL and strongroom_role still identify the leader", () => {
+test("identity: ROLE, SENTINEL and strongroom_leader still identify the leader", () => {
   const { leader, follower } = standalonePair();
   expect(ask(follower, "role")).toContain("slave");
   expect(ask(follower, "sentinel get-master-addr-by-name m")).toContain("\r\na\r\n");
-  expect(ask(follower, "info replication")).toContain("slaves:0\r\nstrongroom_role:follower");
-  expect(ask(leader, "info replication")).toContain("strongroom_role:leader");
+  expect(ask(follower, "info replication")).toContain("slaves:0\r\nstrongroom_leader:0");
+  expect(ask(leader, "info replication")).toContain("strongroom_leader:1");
 });
 
 test("identity: a follower without a leader, or with a sentinel port, reports its role", () => {
@@ -69,4 +69,24 @@ test("identity: CONFIG SET takes only yes or no, alone, and in a cluster", async
   expect(client.transport.sent()).toMatch(/'yes' or 'no'.*separate command/s);
   expect(pair.leader.engine.identity.isClusterEnabled).toBe(false);
   expect(ask(new FakeServer(), "config set cluster-enabled yes")).toContain("immutable");
+});
+
+// Each word is the name of a field of Redis, or the part of one for which probes search.
+test.each([
+  "role",
+  "redis_version",
+  "redis_mode",
+  "run_id",
+  "tcp_port",
+  "uptime_in_seconds",
+  "connected_slaves",
+  "cluster_enabled",
+  "aof_enabled",
+  "master_repl_offset",
+])("identity: `INFO | grep %s` finds one line", (word) => {
+  const { leader, follower } = standalonePair();
+  for (const server of [new FakeServer(), leader, follower, new RelayPair().follower]) {
+    const lines = ask(server, "info server persistence replication cluster").split("\r\n");
+    expect(lines.filter((line) => line.includes(word))).toHaveLength(1);
+  }
 });

@@ -1,6 +1,7 @@
 /**
- * INFO replication. `role` is the role that clients see, and `strongroom_role` identifies a group's
- * leader. Offsets are log indexes, except in the fields about Redis replicas and their backlog.
+ * INFO replication. `role` is the role that clients see, and `strongroom_leader` identifies a
+ * group's leader. Offsets are log indexes, except in the fields about Redis replicas and their
+ * backlog. Hazard: probes use grep, so no field of our own may contain the name of one of Redis.
  * @module
  */
 import type { RedisReplicasStatus } from "../../../../../replica/api/redis-replicas-api.ts";
@@ -65,7 +66,7 @@ export function replicationSection(server: ServerContext): Field[] {
   const checksReplicas = replicas.countMin > 0 && replicas.lagMax > 0;
   return [
     ...(reportsMaster(server) ? masterFields(nodes) : followerFields(server)),
-    ["strongroom_role", leads ? "leader" : "follower"],
+    ["strongroom_leader", Number(leads)],
     ...(checksReplicas ? [["min_slaves_good_slaves", countFollowers(cluster)] as const] : []),
     ...redisReplicaFields(redisReplicas),
     ["master_failover_state", "no-failover"],
