@@ -143,6 +143,7 @@ napi_value sockets_certificate(napi_env env, napi_callback_info info);
 napi_value sockets_tls_bytes(napi_env env, napi_callback_info info);
 napi_value sockets_names(napi_env env, napi_callback_info info);
 napi_value sockets_received_ago(napi_env env, napi_callback_info info);
+napi_value sockets_cork(napi_env env, napi_callback_info info);
 napi_value slots_place_many(napi_env env, napi_callback_info info);
 napi_value slots_touch_many(napi_env env, napi_callback_info info);
 napi_value slots_judge_many(napi_env env, napi_callback_info info);

@@ -52,6 +52,7 @@ NAPI_MODULE_INIT() {
       {"mapFile", map_file},               {"exitProcess", exit_process},
       {"markFatalSignals", mark_fatal_signals},
       {"receivedAgoMs", sockets_received_ago},
+      {"cork", sockets_cork},
       {"socketsOpen", sockets_open},       {"tlsContext", tls_context_new},
       {"socketsSecure", sockets_secure},   {"socketsTlsBytes", sockets_tls_bytes},
       {"tlsTicketKeys", tls_ticket_keys},  {"socketsCertificate", sockets_certificate},

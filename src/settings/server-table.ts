@@ -188,6 +188,16 @@ export const adminSettings = {
     default: false,
     help: "also serve /metrics on the health port, to anyone who can reach it",
   },
+  "shutdown-delay": {
+    kind: "duration",
+    min: 0,
+    // With the 15 seconds for the shutdown, this is what a machine's supervisor waits for its node.
+    max: 5000,
+    default: undefined,
+    defaultText: "2s in a cluster with a health port, otherwise 0",
+    help: "how long a stopping node keeps serving while /readyz fails, up to 5s",
+    see: "load-balancer.md#when-a-node-stops",
+  },
   "accept-risk": {
     kind: "list",
     placeholder: "name",

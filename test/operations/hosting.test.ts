@@ -25,6 +25,19 @@ test("health port: gives statuses to everybody, and neither reasons nor calls", 
   await server.stop();
 });
 
+test("shutdown-delay: /readyz fails while a stopping node still accepts clients", async () => {
+  const port = await freePort();
+  const flags = ["--health-port", `${port}`, "--health-bind", "127.0.0.1"];
+  const server = await new Server({ flags: [...flags, "--shutdown-delay", "3s"] }).start();
+  const statusOf = async (path: string) => (await fetch(`http://127.0.0.1:${port}${path}`)).status;
+  await expect.poll(() => statusOf("/readyz")).toBe(200);
+  const stopped = server.stop();
+  await expect.poll(() => statusOf("/readyz")).toBe(503);
+  expect(await (await server.client()).call("INCR", "n")).toBe(1);
+  expect([await statusOf("/healthz"), await statusOf("/leaderz")]).toEqual([200, 200]);
+  await stopped;
+});
+
 test("fsGroup: a node starts again after the kubelet has opened its files to a group", async () => {
   const stateDir = join(temporaryFolder(), "state");
   const server = await new Server({ stateDir }).start();

@@ -162,3 +162,16 @@ napi_value sockets_received_ago(napi_env env, napi_callback_info info) {
   if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &tcp, &size) != 0) return int_value(env, 0);
   return int_value(env, tcp.tcpi_last_data_recv);
 }
+
+/* cork(fd, on): sets TCP_CORK. A Unix socket has no such option, and sends its data at once. */
+napi_value sockets_cork(napi_env env, napi_callback_info info) {
+  struct call call;
+  int fd = -1;
+  uint32_t on;
+  if (!call_begin(&call, env, info, 2) || !call_descriptor(&call, 0, &fd) ||
+      !call_u32(&call, 1, &on))
+    return NULL;
+  int value = on != 0;
+  setsockopt(fd, IPPROTO_TCP, TCP_CORK, &value, sizeof value);
+  return NULL;
+}

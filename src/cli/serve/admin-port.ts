@@ -91,6 +91,8 @@ interface AttachedNode {
   readonly backend: AdminBackend;
   /** True once clients can connect. */
   readonly listens: () => boolean;
+  /** True once a stop has been requested, although the node may still be serving. */
+  readonly isStopping?: () => boolean;
   /** Metrics of the Redis server. Null until it is listening. */
   readonly commands: () => CommandMetrics | null;
   /** The Redis server. Null until it is listening. */
@@ -111,7 +113,7 @@ function servicesOf(
   { random }: CliContext,
   settings: Settings,
   auditLog: AuditLog | null,
-  { backend, listens, commands, queues, risks, redis = () => null }: AttachedNode,
+  { backend, listens, isStopping, commands, queues, risks, redis = () => null }: AttachedNode,
   ongoing: () => readonly string[],
 ): AdminServices {
   return {
@@ -131,7 +133,7 @@ function servicesOf(
     },
     probe: () => backend.keys.probeKeyringFile(),
     pages: {
-      ...healthPages(backend, listens, ongoing),
+      ...healthPages(backend, listens, ongoing, isStopping),
       "/metrics": metricsPage(backend, commands, auditLog?.measures, risks),
     },
   };

@@ -103,6 +103,8 @@ interface ServeRequest {
 }
 
 const closeMsMax = 15_000;
+/** Long enough for two failed checks at an interval of half a second, with a margin. */
+const balancedDelayMs = 2000;
 
 /** Adds the default key file if it is requested and no KEK is configured. */
 function withKek(context: CliContext, request: ServeRequest): Settings {
@@ -220,7 +222,8 @@ async function start<Node extends ServedNode>(
   const redis = () => listening?.redis ?? null;
   let placement = await placementRisks(context, settings);
   const risks = () => risksOf(settings, placement, riskFacts(context, node, redis()));
-  admin.attach({ backend: node, listens, commands, queues, redis, risks });
+  const isStopping = () => request.stop.reason !== null;
+  admin.attach({ backend: node, listens, isStopping, commands, queues, redis, risks });
   if (status.state === "waiting") {
     // The recovery that the node is waiting for needs a valid certificate on the admin port.
     reload.begin(certificates);
@@ -315,6 +318,15 @@ async function closeInTime(closers: Close[], stop: StopRequest, logger: Logger):
   return failure === null ? 0 : 1;
 }
 
+/** Keeps serving while `/readyz` fails, until a load balancer sends new clients elsewhere. */
+async function delayShutdown(settings: Settings, logger: Logger): Promise<void> {
+  const isBalanced = settings.etcd.length > 0 && settings["health-port"] > 0;
+  const delayMs = settings["shutdown-delay"] ?? (isBalanced ? balancedDelayMs : 0);
+  if (delayMs === 0) return;
+  logger.info({ delayMs }, "serving until load balancers have noticed the stop (shutdown-delay)");
+  await keepAliveScheduler.delay(delayMs);
+}
+
 function logStop(reason: StopReason, logger: Logger): void {
   if (reason.kind === "fatal")
     logger.fatal(loggableFields(reason.error), "a fatal error stopped the node");
@@ -356,6 +368,7 @@ export async function serve<Node extends ServedNode>(
   }
   const reason = await stop.requested;
   logStop(reason, logger);
+  if (reason.kind !== "fatal") await delayShutdown(settings, logger);
   noteStop(audit, reason);
   const status = await closeInTime(closers, stop, logger);
   if (reason.kind === "fatal") {

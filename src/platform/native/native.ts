@@ -329,6 +329,8 @@ export interface NativeAddon extends NativeIo, NativeHeap, NativeSocketCalls, En
   send(fd: number, data: Uint8Array, at: number, length: number): number;
   /** The time since a TCP socket last received data, in kernel ticks; 0 for other descriptors. */
   receivedAgoMs(fd: number): number;
+  /** Sets TCP_CORK to 0 or 1. It has no effect on other kinds of socket. */
+  cork(fd: number, isOn: number): void;
   /** Calls flock(2) with LOCK_EX | LOCK_NB. Returns 0 or a negated errno. */
   flock(fd: number): number;
   /** Computes the zlib CRC-32 of `data[at, +length)`, continuing from the CRC `start`. */

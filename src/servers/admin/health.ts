@@ -43,8 +43,9 @@ function readiness(
   status: NodeStatus,
   listens: boolean,
   ongoing: readonly string[],
+  isStopping: boolean,
 ): Page {
-  const reasons = unserved(status, listens);
+  const reasons = isStopping ? ["stopping"] : unserved(status, listens);
   if (reasons.length > 0) reasons.push(...ongoing);
   const lines = warnings(source);
   const { writesRefused } = status;
@@ -131,15 +132,19 @@ export function startingPages(progress: () => string): Pages {
 /**
  * @param listens - True once clients can connect.
  * @param ongoing - The progress of a member that is rejoining its group.
+ * @param isStopping - True once a stop has been requested. It does not affect `/leaderz`, because
+ *   no other node passes that check before this one has handed over.
  */
 export function healthPages(
   source: HealthSource,
   listens: () => boolean,
   ongoing = (): readonly string[] => [],
+  isStopping = (): boolean => false,
 ): Pages {
   return {
     "/healthz": alive,
-    "/readyz": async () => readiness(source, await source.status(), listens(), ongoing()),
+    "/readyz": async () =>
+      readiness(source, await source.status(), listens(), ongoing(), isStopping()),
     "/leaderz": async () => leadership(await source.status(), listens()),
   };
 }

@@ -11,7 +11,7 @@ import type { BufferPool, Chunk } from "../../resp/pool.ts";
 import type { Connection } from "../redis/connection/connection.ts";
 import type { Transport } from "../redis/connection-api.ts";
 import type { Outbox, Sender } from "./outbox.ts";
-import { receivedAgoMs, type SocketNames, type Traffic } from "./socket.ts";
+import { cork, receivedAgoMs, type SocketNames, type Traffic } from "./socket.ts";
 
 /**
  * Output larger than this is sent immediately, so that output limits can detect a client that is
@@ -51,6 +51,7 @@ export class NativeTransport implements Transport, SocketEvents, Sender {
   private connection: Connection | null = null;
   private waiting: Waiting[] = [];
   private ending = false;
+  private isHalfClosing = false;
 
   constructor(shared: Shared, names: SocketNames, encrypted = false) {
     this.encrypted = encrypted;
@@ -182,6 +183,7 @@ export class NativeTransport implements Transport, SocketEvents, Sender {
     if (waiting.length > 0 || socket.closed) return;
     socket.watchWriting(false);
     if (this.ending) this.finish();
+    else if (this.isHalfClosing) this.halfClose();
     else this.connection?.drained();
   }
 
@@ -193,8 +195,15 @@ export class NativeTransport implements Transport, SocketEvents, Sender {
     if (!this.ending) this.socket.watchReading(true);
   }
 
+  cork(isOn: boolean): void {
+    if (!this.socket.closed) cork(this.fd, isOn);
+  }
+
   halfClose(): void {
-    if (!this.socket.closed) this.shared.sockets.calls.socketsShutdown(this.socket.place);
+    this.isHalfClosing = true;
+    this.shared.outbox.send();
+    if (this.socket.closed || this.unsentBytes > 0) return;
+    this.shared.sockets.calls.socketsShutdown(this.socket.place);
   }
 
   end(): void {

@@ -59,6 +59,11 @@ const native = loadNative();
 export const receivedAgoMs = (fd: number): number =>
   native === null || fd < 0 ? 0 : native.receivedAgoMs(fd);
 
+/** See `Transport.cork`. */
+export function cork(fd: number, isOn: boolean): void {
+  if (fd >= 0) native?.cork(fd, Number(isOn));
+}
+
 /** Byte and call counts for all connections. */
 export interface Traffic {
   inputBytes: number;
@@ -193,6 +198,10 @@ export class SocketTransport implements Transport {
 
   resume(): void {
     if (!this.ending) this.socket.resume();
+  }
+
+  cork(isOn: boolean): void {
+    cork(this.fd, isOn);
   }
 
   halfClose(): void {

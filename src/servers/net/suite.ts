@@ -8,6 +8,7 @@
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { loadNative } from "../../platform/native/native.ts";
 import { pause, until } from "../../platform/testing/wait.ts";
 import { encode, exchange, type Options, Rig, read } from "./testing/rig.ts";
 
@@ -34,6 +35,22 @@ export function suite(name: string, way: Options): void {
 }
 
 function stops(name: string, rig: Rig): void {
+  test(`${name}: at a stop, the end of the stream follows the last reply`, async () => {
+    const socket = await rig.open();
+    await exchange(socket, "PING\r\n", "+PONG\r\n");
+    const [connection] = rig.listening.redis.clients.values();
+    connection.finish();
+    const sentMs = performance.now();
+    socket.write("ECHO last\r\n");
+    await until(() => connection.totals.commands === 2);
+    await pause(10);
+    // The kernel holds the reply back, but only for 200 ms.
+    const canCork = loadNative() !== null && socket.remoteFamily !== undefined;
+    if (canCork && performance.now() - sentMs < 150) expect(socket.readableLength).toBe(0);
+    using _finishing = setInterval(() => connection.finish(), 1);
+    expect(String(await read(socket, Number.POSITIVE_INFINITY))).toBe("$4\r\nlast\r\n");
+  });
+
   test(`${name}: at a stop, a slow reader that keeps sending gets all its replies`, async () => {
     const socket = await rig.open();
     const value = "v".repeat(1 << 20);
@@ -41,12 +58,15 @@ function stops(name: string, rig: Rig): void {
     const [connection] = rig.listening.redis.clients.values();
     socket.write(encode("GET", "k"));
     await until(() => connection.totals.commands === 2);
-    // The first check must not find that the client has already been silent for long.
+    // The checks must not find that the client has been silent, until it has sent too late.
     connection.activeMs = Number.POSITIVE_INFINITY;
+    const { redis } = rig.listening;
     connection.finish();
-    const { reads } = rig.listening.redis.stats;
+    redis.nowMs += 1000;
+    connection.finish();
+    const { reads } = redis.stats;
     socket.write("PING\r\n");
-    await until(() => rig.listening.redis.stats.reads > reads);
+    await until(() => redis.stats.reads > reads);
     connection.activeMs = 0;
     using _finishing = setInterval(() => connection.finish(), 1);
     await pause(20);

@@ -57,7 +57,12 @@ export interface Transport {
   acknowledge?(): void;
   pause(): void;
   resume(): void;
-  /** Ends the output, all of which must have been sent, and keeps reading. */
+  /**
+   * While this is on, the kernel holds back the last bytes of the output for up to 200 ms, so that
+   * they leave in one packet with the end of the stream. It needs TCP, Linux and the addon.
+   */
+  cork?(isOn: boolean): void;
+  /** Ends the output after all flushed bytes, and keeps reading. */
   halfClose?(): void;
   /** Closes the socket after all flushed bytes are sent. */
   end(): void;

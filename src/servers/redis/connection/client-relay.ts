@@ -132,6 +132,10 @@ export class ClientRelay implements RelayEvents {
     this.server = server;
   }
 
+  get isWatching(): boolean {
+    return this.watches;
+  }
+
   get unsentBytes(): number {
     return this.relay?.unsentBytes ?? 0;
   }

@@ -32,6 +32,7 @@ import { showExec, showWrite } from "../monitor/monitor.ts";
 import { noLeader, type RelayedConnection } from "./client-relay.ts";
 import { mayBlock } from "./command-checks.ts";
 import { Dispatcher } from "./dispatch.ts";
+import { Draining } from "./draining.ts";
 import { confirmLogin } from "./login.ts";
 import { LookAhead } from "./look-ahead.ts";
 import { ConnectionMemory } from "./memory.ts";
@@ -43,12 +44,6 @@ import { reportSubscriptions } from "./subscription-report.ts";
 import { noteQueued } from "./transactions.ts";
 import { WaitState } from "./wait-state.ts";
 import { blockedBytesMax, WaitingInput } from "./waiting-input.ts";
-
-/**
- * How long a stopping node keeps a silent connection open after its last reply. A command that
- * arrives after the close resets the connection, which discards replies (RFC 9112, section 9.6).
- */
-const lingerMs = 100;
 
 export class Connection implements Client, RelayedConnection, ParkedConnection {
   readonly id: number;
@@ -69,8 +64,8 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
   readonly transport: Transport;
   readonly totals = { commands: 0, reads: 0, inputBytes: 0, outputBytes: 0 };
   private isRevoked = false;
-  /** A stopping node discards further input. `discarding` means that some has arrived. */
-  private stopPhase: "none" | "finishing" | "discarding" | "half-closed" = "none";
+  /** Null unless the node is stopping. */
+  private draining: Draining | null = null;
   private parsing = false;
   private readingPaused = false;
   private readonly input = new WaitingInput();
@@ -189,8 +184,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
   /** Processes bytes from the socket. They are valid during the call. */
   receive(chunk: Buffer, start: number, end: number): void {
     this.ahead.received();
-    if (this.stopPhase === "finishing") this.stopPhase = "discarding";
-    if (this.closed || this.stopPhase !== "none") return;
+    if (this.closed || this.draining?.receive() === false) return;
     this.totals.reads++;
     this.totals.inputBytes += end - start;
     this.server.refreshClock();
@@ -374,29 +368,27 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
     if (this.session.tracking !== null && !this.relayed) this.dispatch.ownRelay().renewTracking();
   }
 
-  /** Closes the connection once the received commands are answered. Call until it has closed. */
+  /** Closes the connection of a stopping node, as `draining.ts` says. Call until it has closed. */
   finish(): void {
     if (this.relayed) {
       this.transport.drain?.(null);
       return;
     }
-    if (this.stopPhase === "none") this.stopPhase = "finishing";
+    this.draining ??= new Draining(this, this.server.nowMs);
     const { wait } = this;
     const waitsLong = wait.isUnbounded || wait.kind === "client-pause" || this.waitsToBlock;
     if (waitsLong || this.listens || this.lastCommand === "shutdown") this.closeAfterReplies();
-    else if (wait.isRunning && this.idle && this.output.unreadBytes === 0) this.linger();
+    else this.draining.check(this.server.nowMs);
   }
 
-  /** A client that is still sending must close the connection itself, once it has read the end. */
-  private linger(): void {
-    if (this.stopPhase === "finishing") {
-      if (this.server.nowMs - this.activeMs >= lingerMs) this.closeAfterReplies();
-    } else if (this.transport.halfClose === undefined) this.closeAfterReplies();
-    else if (this.stopPhase === "discarding") {
-      this.stopPhase = "half-closed";
-      this.writer.close();
-      this.transport.halfClose();
-    }
+  get isAnswered(): boolean {
+    return this.wait.isRunning && this.idle && this.output.unreadBytes === 0;
+  }
+
+  get expectsMore(): boolean {
+    const { transaction, watches } = this.session;
+    const isWatching = watches.length > 0 || this.dispatch.relay?.isWatching === true;
+    return !this.quiet || transaction !== null || isWatching;
   }
 
   wake(): void {

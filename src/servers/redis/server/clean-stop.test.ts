@@ -1,5 +1,7 @@
-// Goal: a stopping node answers every command that it runs, and no client delays it for long.
+// Goal: a stopping node serves every connection that looks open, answers every command that it
+// runs, and no client delays it for long.
 import { expect, test } from "vitest";
+import { RelayPair } from "../../peers/testing/relay-pair.ts";
 import { FakeServer } from "../testing/fake.ts";
 import { finishClients } from "./clean-stop.ts";
 
@@ -15,21 +17,105 @@ async function stop({ redis, host }: FakeServer, each: (ms: number) => void): Pr
   return host.ms - beginMs;
 }
 
-test("clean stop: received commands are answered, and later ones do not run", async () => {
+/** A client whose socket can end its output. */
+function connect(server: FakeServer) {
+  const client = server.connect();
+  const socket = { isCorked: false, isHalfClosed: false };
+  Object.assign(client.transport, {
+    cork: (isOn: boolean) => void Object.assign(socket, { isCorked: isOn }),
+    halfClose: () => void Object.assign(socket, { isHalfClosed: true }),
+  });
+  const looksOpen = (): boolean => !socket.isHalfClosed && !client.connection.ending;
+  return { client, socket, looksOpen };
+}
+
+test("clean stop: a client that never pauses gets the replies to all that has run", async () => {
   const server = new FakeServer();
   const writer = server.connect();
   const subscriber = server.connect();
   subscriber.call("subscribe news");
   writer.send("incr a", "publish news last", "incr a");
+  let sent = 2;
   const tookMs = await stop(server, (ms) => {
     writer.send("incr a");
-    if (ms >= 500) server.engine.apply();
+    sent++;
+    if (ms >= 700) server.engine.apply();
   });
-  expect(writer.transport.sent()).toBe(":1\r\n:1\r\n:2\r\n");
+  const count = Number(server.connect().call("get a").split("\r\n")[1]);
+  const later = Array.from({ length: count - 1 }, (_, n) => `:${n + 2}\r\n`).join("");
+  expect(writer.transport.sent()).toBe(`:1\r\n:1\r\n${later}`);
   expect(subscriber.transport.sent()).toContain("last");
-  expect(server.connect().call("get a")).toBe("$1\r\n2\r\n");
+  expect(count).toBeGreaterThan(2);
+  expect(count).toBeLessThan(sent);
   expect(tookMs).toBeLessThan(1000);
 });
+
+test.each([0, 30, 90])("clean stop: a command after %i ms ends with its reply", async (atMs) => {
+  const server = new FakeServer();
+  const { client, socket, looksOpen } = connect(server);
+  const seen: unknown[] = [];
+  const tookMs = await stop(server, (ms) => {
+    if (ms === atMs) seen.push(looksOpen(), client.call("incr a"), socket.isCorked);
+    if (ms === atMs + 10) seen.push(looksOpen());
+  });
+  expect(seen).toEqual([true, ":1\r\n", true, false]);
+  expect(tookMs).toBeLessThan(300);
+});
+
+test("clean stop: a long tick is not mistaken for a client's silence", async () => {
+  const server = new FakeServer();
+  const { client, looksOpen } = connect(server);
+  const seen: unknown[] = [];
+  await stop(server, (ms) => {
+    if (ms === 0) server.host.advance(200);
+    if (ms === 210) seen.push(looksOpen(), client.call("incr a"));
+  });
+  expect(seen).toEqual([true, ":1\r\n"]);
+});
+
+test("clean stop: an idle connection hardly delays it", async () => {
+  const server = new FakeServer();
+  connect(server);
+  server.host.advance(1000);
+  expect(await stop(server, () => {})).toBeLessThanOrEqual(20);
+});
+
+test("clean stop: the rest of a command is still read", async () => {
+  const server = new FakeServer();
+  const { client } = connect(server);
+  client.send("*2", "$4", "incr");
+  await stop(server, (ms) => {
+    if (ms === 300) expect(client.call("$1", "a")).toBe(":1\r\n");
+  });
+  expect(server.connect().call("get a")).toBe("$1\r\n1\r\n");
+});
+
+test.each(["leader", "follower"] as const)(
+  "clean stop: a transaction on the %s can finish, but cannot delay it for long",
+  async (node) => {
+    const pair = new RelayPair();
+    const busy = connect(pair[node]);
+    const stuck = connect(pair[node]);
+    for (const { client } of [busy, stuck]) client.send("watch a");
+    await pair.settle();
+    const steps = ["get a", "multi", "incr a", "exec"];
+    const { redis, host } = pair[node];
+    let ms = 0;
+    const delay = async (stepMs: number): Promise<void> => {
+      ms += stepMs;
+      if (ms % 120 === 0 && steps.length > 0) {
+        expect([busy.looksOpen(), busy.socket.isCorked]).toEqual([true, false]);
+        busy.client.send(steps.shift() as string);
+      }
+      await pair.settle();
+      host.advance(stepMs);
+      for (const client of redis.clients.values()) if (client.ending) client.gone();
+    };
+    await finishClients(redis, { scheduler: { delay }, clock: host.clock });
+    expect(busy.client.transport.sent()).toMatch(/QUEUED\r\n\*1\r\n:1\r\n$/);
+    expect(ms).toBeLessThan(700);
+  },
+);
 
 test("clean stop: a log that does not respond delays it by two seconds", async () => {
   const server = new FakeServer();
