@@ -35,7 +35,7 @@ fail() {
 
 echo "strongroom: this installs missing Debian packages on the system, as root or with sudo" >&2
 sh scripts/apt.sh gcc libc6-dev git procps redis-server redis-tools curl softhsm2 opensc openssl \
-  iproute2 python3 python3-venv python3-cryptography python3-zstandard python3-redis \
+  haproxy iproute2 python3 python3-venv python3-cryptography python3-zstandard python3-redis \
   php-cli php-predis libredis-perl chromium-headless-shell nginx-light tinyproxy-bin strace || fail
 sh scripts/promtool.sh || fail
 

@@ -50,6 +50,7 @@ const needs: Readonly<Record<string, Need>> = {
   glibc: ["the allocator of glibc", "getconf GNU_LIBC_VERSION", never],
   salvage: ["etcd built with Go (scripts/etcd.sh)", "grep -q 'etcd salvage' .etcd/etcd", hasGo],
   go: ["Go 1.21 or later (scripts/faults.sh --build)", "test -x .faults/faults", hasGo],
+  haproxy: ["HAProxy (the Debian package haproxy)", "test -x /usr/sbin/haproxy"],
   helm: [
     "Helm (micromamba, scripts/conda.sh)",
     "test -f .conda/kubernetes-helm/installed",
