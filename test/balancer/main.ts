@@ -20,7 +20,7 @@ const command = new Command("npm run test:jobs --")
   .addArgument(new Argument("<operation>", "what to repeat").choices(["handovers", "stops"]))
   .argument("<count>", "how often", Number)
   .option("--valkey", "use a Valkey primary with two replicas instead of Strongroom")
-  .option("--rate <n>", "jobs per second for each library", Number, 10)
+  .option("--rate <n>", "jobs per second for each library", Number, 5)
   .parse();
 const [operation, count] = command.processedArgs as [string, number];
 const { valkey, rate } = command.opts<{ valkey?: true; rate: number }>();
