@@ -15,7 +15,7 @@ const program = join(import.meta.dirname, "../../.conda/valkey-server/bin/valkey
 /** Clients have no server until HAProxy has found the new primary, so it checks often. */
 const checks = String.raw`option tcp-check
     timeout check 2s
-    tcp-check send AUTH\ ${adminPassword}\r\nINFO\ replication\r\n
+    tcp-check send AUTH\ ${adminPassword}\r\nINFO\ replication\r\nQUIT\r\n
     tcp-check expect string role:master
     default-server check port 6379 inter 100ms fall 1 rise 1 on-marked-down shutdown-sessions
 `;
