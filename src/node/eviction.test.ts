@@ -205,21 +205,73 @@ test("eviction: writers do not wait until a much lower limit is reached", async 
   await settled();
 });
 
-test("eviction: a value that displaces many keys holds writers for few rounds", async () => {
+/**
+ * Makes each sample use up its round, as it does if the records are on disk.
+ * @param bytesMax - What a round may evict.
+ */
+function slowRounds(later: (ms: number) => void, bytesMax = Infinity) {
+  const { choose } = Victims.prototype;
+  const samples = vi.spyOn(Victims.prototype, "choose");
+  onTestFinished(() => samples.mockRestore());
+  return samples.mockImplementation(function (this: Victims, policy, count, amount, ...rest) {
+    later(30);
+    return choose.call(this, policy, count, Math.min(amount, bytesMax), ...rest);
+  });
+}
+
+/** A cache of 1,000 keys, of which a round evicts only 10. `write` waits as a front end does. */
+async function startSlowCache() {
+  const cache = await start("allkeys-lru");
+  const { engine, run } = cache;
+  cache.limitTo(1_010_000);
+  await cache.fill("old", 1000);
+  await engine.checkpoint();
+  slowRounds(cache.later, 10_000);
+  const write = async (key: string, bytes: number): Promise<void> => {
+    await new Promise<void>((resolve) => engine.deferIfBusy(resolve, false) || resolve());
+    expect(await run("set", key, "v".repeat(bytes))).toBe("+OK\r\n");
+  };
+  return { ...cache, write };
+}
+
+test.for([200_000, 600_000])(
+  "eviction: a small write waits for few of the keys that a value of %i bytes displaces",
+  async (bytes) => {
+    const { write, engine } = await startSlowCache();
+    const evicted = (): number => engine.statistics.counters().evictedKeys;
+    await write("large", bytes);
+    const waits: number[] = [];
+    while (engine.statistics.dataSize().bytes > 1_010_000) {
+      const before = evicted();
+      await write(`small${waits.length}`, 100);
+      waits.push(evicted() - before);
+    }
+    expect(waits.length).toBeGreaterThan(5);
+    expect(Math.max(...waits)).toBeLessThan(40);
+  },
+);
+
+test("eviction: writers that outrun it exceed the limit by a bounded amount", async () => {
+  const { write, engine, settled } = await startSlowCache();
+  const bytes = 40_000;
+  const sizes: number[] = [];
+  for (let n = 0; n < 20; n++) {
+    await write(`large${n}`, bytes);
+    sizes.push(engine.statistics.dataSize().bytes);
+  }
+  expect(Math.max(...sizes)).toBeGreaterThan(1_010_000 * 1.2);
+  expect(Math.max(...sizes)).toBeLessThan(1_010_000 * (33 / 32 + 1 / 4) + 2 * bytes);
+  await settled(1_010_000);
+});
+
+test("eviction: a value that displaces many keys takes few rounds", async () => {
   const { run, fill, left, limitTo, later, engine } = await start("allkeys-lru");
   limitTo(6_100_000);
   await fill("old", 6000);
   later(2000);
   await fill("new", 20);
   await engine.checkpoint();
-  // Each sample uses up its round, as it does if the records are on disk.
-  const { choose } = Victims.prototype;
-  const samples = vi.spyOn(Victims.prototype, "choose");
-  onTestFinished(() => samples.mockRestore());
-  samples.mockImplementation(function (this: Victims, ...args) {
-    later(30);
-    return choose.apply(this, args);
-  });
+  const samples = slowRounds(later);
   await run("set", "large", "v".repeat(2_500_000));
   await until(() => engine.statistics.counters().evictedKeys > 2000 && !engine.busy);
   expect(samples.mock.calls.length).toBeLessThan(50);
