@@ -8,6 +8,7 @@ import { connect } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
 import { systemClock } from "../platform/process/clock.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { pause } from "../platform/testing/wait.ts";
 import { encodeRequest } from "../resp/requests.ts";
 import { serveRedis } from "../servers/net/listen.ts";
 import { commands } from "../state/commands/table.ts";
@@ -180,6 +181,47 @@ describe("fast path", { tags: "addon" }, () => {
       return [await send("SADD s m", "SET k v", "SISMEMBER s m", "SREM s m")];
     });
     expect(replies).toMatch(/^-OOM.*-OOM.* :1 :1 /);
+  });
+
+  test("polling a lock that is taken writes no log entry, and counts no hit", async () => {
+    const polls = ["SET lock b NX PX 9000", "SET lock b NX", "SET lock b NX GET", "SETNX lock b"];
+    polls.push("MSETNX lock b other b", "HSETNX owners lock b", "SET owners b NX");
+    const [replies, before, after, hits] = await compare(20, async (open) => {
+      const send = await open();
+      const field = async (name: string) => new RegExp(`${name}:\\d+`).exec(await send("INFO"))![0];
+      await send("SET lock a NX", "HSETNX owners lock a");
+      const before = await field("applied_index");
+      await send(...times(100, polls[0]));
+      const replies = await send(...polls);
+      return [replies, before, await field("applied_index"), await field("keyspace_hits")];
+    });
+    expect(replies).toMatch(/^\$-1 \$-1 \$1 a :0 :0 :0 \$-1 \$4 done/);
+    expect([after, hits]).toEqual([before, "keyspace_hits:1"]);
+  });
+
+  test("a poll follows the writes of its connection, and takes a lock that is free", async () => {
+    const [ordered, expired] = await compare(3, async (open) => {
+      const send = await open();
+      await send("SET lock a", "HSET owners lock a");
+      const polls = (owner: string) => [`SET lock ${owner} NX`, `HSETNX owners lock ${owner}`];
+      const release = ["DEL lock", "HDEL owners lock"];
+      const ordered = await send(...polls("b"), ...release, ...polls("c"), ...polls("d"));
+      await send("PEXPIRE lock 1", "HPEXPIRE owners 1 FIELDS 1 lock");
+      await pause(20);
+      const taken = [await send(polls("e")[1]), await send(polls("e")[0])];
+      return [ordered, taken.join("") + (await send("GET lock", "HGET owners lock"))];
+    });
+    expect(ordered).toMatch(/^\$-1 :0 :1 :1 \+OK :1 \$-1 :0 /);
+    expect(expired).toMatch(/^:1 .*\+OK .*\$1 e \$1 e /);
+  });
+
+  test("a poll is refused above maxmemory, as in Redis", async () => {
+    const [replies] = await compare(0, async (open) => {
+      const send = await open();
+      await send("SET lock a", "CONFIG SET maxmemory 1");
+      return [await send("SET lock b NX", "SETNX lock b")];
+    });
+    expect(replies).toMatch(/^-OOM.*-OOM/);
   });
 
   test("a key on disk does not slow down the keys in memory", async () => {

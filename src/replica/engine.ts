@@ -73,7 +73,7 @@ import type { CommandProbe } from "./counters/latency-probe.ts";
 import type { MemoryLimit } from "./eviction/memory-limit.ts";
 import { FastRequests } from "./fast-requests.ts";
 import { type Flusher, fullShare } from "./flush/flusher.ts";
-import type { AdmissionDeps } from "./prepare/admission.ts";
+import { type AdmissionDeps, acceptsWrites } from "./prepare/admission.ts";
 import { ColdReads } from "./prepare/cold-reads.ts";
 import { WritePreloader } from "./prepare/preload.ts";
 import { WriteSubmitter } from "./prepare/submit.ts";
@@ -305,9 +305,10 @@ export class GroupEngine implements Engine {
     args: Args,
     wait?: DiskWait,
   ): boolean {
-    return (
-      spec.changesNothing !== undefined && this.reads.changesNothing(client, spec, db, args, wait)
-    );
+    if (spec.changesNothing === undefined) return false;
+    if (!this.reads.changesNothing(client, spec, db, args, wait)) return false;
+    // SET NX is refused where any other write is, and never sees stale data, even after READONLY.
+    return !spec.flags.includes("write") || (this.deps.log.mayRead && acceptsWrites(this.deps));
   }
 
   read(

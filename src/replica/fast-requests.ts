@@ -15,7 +15,7 @@ import type { StateMachine } from "../state/machine/machine.ts";
 import type { ReplicatedLog } from "../storage/log/log.ts";
 import { type Activity, workKind } from "./api/activity.ts";
 import type { Client, FastOutput, FastPathApi } from "./api/engine-api.ts";
-import type { AdmissionDeps } from "./prepare/admission.ts";
+import { type AdmissionDeps, acceptsWrites } from "./prepare/admission.ts";
 import type { WritePreloader } from "./prepare/preload.ts";
 import type { EncodedWrites, Proposer } from "./propose/proposer.ts";
 import type { CommandBlocks } from "./shared/command-blocks.ts";
@@ -71,7 +71,7 @@ export class FastRequests implements FastPathApi, EncodedWrites {
     if (!log.mayRead || blocks.mayBlock || reads.horizonMs !== 0) return 0;
     let end = to;
     // A write that changes nothing must still be refused where any other write would be.
-    if (!this.acceptsWrites) for (end = from; end < to && scanned.isRead(end); ) end++;
+    if (!acceptsWrites(this.deps)) for (end = from; end < to && scanned.isRead(end); ) end++;
     const { execution } = this.deps.machine.databases;
     // The first command stands for the batch. After a block, the ordinary path tells them apart.
     const { spec } = fastCommands[scanned.kindOf(from)];
@@ -90,18 +90,10 @@ export class FastRequests implements FastPathApi, EncodedWrites {
     return done;
   }
 
-  /** False if `admitWrite` or a command block might refuse a write regardless of its size. */
-  private get acceptsWrites(): boolean {
-    const { state, memory, space, sharedSpace, blocks, proposer } = this.deps;
-    if (state.clientRefusal !== null || proposer.refusing !== null || blocks.mayBlock) return false;
-    if (memory.isExceeded || memory.refusesKeys) return false;
-    return !space.isShort && sharedSpace.refusalOf(0) === null;
-  }
-
   write(client: Client, db: number, from: number, to: number): number {
     const { path, scanned } = this;
     const { proposer, space, sharedSpace, machine } = this.deps;
-    if (!this.acceptsWrites || this.deps.search.restrictsWrites) return 0;
+    if (!acceptsWrites(this.deps) || this.deps.search.restrictsWrites) return 0;
     const { allocationBytesMax } = machine.databases.resident.entries.arena;
     const valueBytesMax = Math.min(allocationBytesMax, slotBytesMax);
     const end = Math.min(to, from + proposer.roomFor(valueBytesMax));

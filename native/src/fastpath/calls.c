@@ -79,7 +79,7 @@ static void execute(struct run *run, const struct command *command) {
   run->result = &run->shared->results[checked_index(run->done, COMMANDS_MAX)];
   run->result->effects = 0;
   if (run->is_logged) begin_write(run);
-  else require(definition->route != ROUTE_WRITE);
+  else require(route_of(command) != ROUTE_WRITE);
 
   definition->execute(run);
 
@@ -109,7 +109,7 @@ static void execute_all(void *context) {
 
 static void describe(const struct run *run, const struct command *command, struct scanned *row) {
   row->kind = (int32_t)command->kind;
-  row->route = (int32_t)definition_of(command)->route;
+  row->route = (int32_t)route_of(command);
   row->end = (int32_t)command->end;
   row->count = (int32_t)command->count + 1;
   for (size_t n = 0; n <= command->count; n++) {
@@ -126,7 +126,7 @@ static void scan_all(void *context) {
   bool may_read = has_option(run, OPTION_READS);
   for (size_t at = (size_t)run->request->at; run->done < count_max(run); at = command.end) {
     if (!read_resp(run->input, at, &command)) return;
-    enum route route = definition_of(&command)->route;
+    enum route route = route_of(&command);
     /* A read must wait for the writes before it. */
     if (route == ROUTE_READ && !may_read) return;
     if (route == ROUTE_WRITE) may_read = false;

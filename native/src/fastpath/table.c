@@ -64,6 +64,10 @@ bool is_blind(const struct command *command) {
   return read_set_options(command, &options) && !options.only_if_absent;
 }
 
+enum route route_of(const struct command *command) {
+  return command->kind == SET && !is_blind(command) ? ROUTE_EITHER : definition_of(command)->route;
+}
+
 static bool has_line_end(struct bytes input, size_t at) {
   return at + LINE_END_BYTES <= input.length && u16_at(input, at) == LINE_END;
 }

@@ -36,6 +36,9 @@ bool read_logged(struct bytes input, size_t at, struct command *command);
 /* Writes the command as part of a batch. Returns the offset after it. */
 size_t write_logged(struct bytes batch, size_t at, const struct command *command);
 
+/* The route of the definition, except that SET NX, with which clients poll a lock, has its own. */
+enum route route_of(const struct command *command);
+
 /* True if the command replaces its key without reading it. */
 bool is_blind(const struct command *command);
 

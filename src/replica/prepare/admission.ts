@@ -14,6 +14,7 @@ import type { Client, QueuedCommand } from "../api/engine-api.ts";
 import { refusalText } from "../api/refusal-text.ts";
 import type { StateView } from "../api/replica-state.ts";
 import type { DiskSpace } from "../flush/disk-space.ts";
+import type { Proposer } from "../propose/proposer.ts";
 import type { SharedSpace } from "./shared-space.ts";
 
 const noSpace = new StrongroomError("NODE_DISK_FULL");
@@ -94,6 +95,16 @@ export function admitTransaction(to: AdmissionDeps, commands: readonly QueuedCom
 export interface Blocks {
   readonly mayBlock: boolean;
   refusalOf(code: number, user?: string): StrongroomError | null;
+}
+
+/** False if `admitWrite` or a command block might refuse a write regardless of its size. */
+export function acceptsWrites(
+  deps: AdmissionDeps & { readonly blocks: Blocks; readonly proposer: Pick<Proposer, "refusing"> },
+): boolean {
+  const { state, memory, space, sharedSpace, blocks, proposer } = deps;
+  if (state.clientRefusal !== null || proposer.refusing !== null || blocks.mayBlock) return false;
+  if (memory.isExceeded || memory.refusesKeys) return false;
+  return !space.isShort && sharedSpace.refusalOf(0) === null;
 }
 
 /** @throws CommandError if the user's requests with this command have made the node restart. */

@@ -18,7 +18,7 @@ import {
 import { changesNothing, payForArguments } from "../../state/commands/dispatch.ts";
 import type { CommandRenames } from "../../state/commands/renames.ts";
 import { type LiveSubscribers, noSubscribers } from "../../state/commands/scripting/subscribers.ts";
-import type { Budget } from "../../state/keyspace/budget.ts";
+import { Budget } from "../../state/keyspace/budget.ts";
 import { databasesMax } from "../../state/keyspace/encoding-limits.ts";
 import type { ScriptRuntime } from "../../state/lua/runtime.ts";
 import { discardReply } from "../../state/machine/discard.ts";
@@ -88,6 +88,8 @@ export class ReadRunner implements Reader {
   private readonly stopwatch: CommandTimer;
   readonly listings: ListingQueue;
   private readonly readBudget: ReadBudget;
+  /** For `changesNothing`, which may run within a log entry, and must not use up its budget. */
+  private readonly unlimited = new Budget();
   /** The negative id of the transaction whose reads are running, or 0 if there is none. */
   private transaction = 0;
   private transactions = 0;
@@ -162,8 +164,9 @@ export class ReadRunner implements Reader {
     if (blocks.refusalFor(spec, userName) !== null || this.horizonMs !== 0) return false;
     const outerWork = activity.enterCommand(workKind.dryRun, spec, userName);
     if (wait !== undefined) this.cold.begin(wait);
-    const outer = execution.enter("dry-run", this.readTime);
+    const outer = execution.enter("dry-run", this.readTime, this.unlimited);
     try {
+      machine.databases.beginCommand(false);
       if (!changesNothing(spec, this.contexts[db], args)) return false;
       // After a cache miss, the write is submitted and waits at that stage.
       return wait === undefined || !this.cold.hasMissed;
@@ -324,7 +327,9 @@ export class ReadRunner implements Reader {
     const horizonMs = kind === "read" ? horizonOf(readTime, this.latestMs) : 0;
     const outer = databases.execution.enter(kind, readTime, budget ?? databases.budget);
     try {
-      databases.beginCommand(true, spec.touches !== false && !isQuiet);
+      // As in Redis, the lookups of a write are neither hits nor misses.
+      const countsHits = !isWrite(spec) || !spec.flags.includes("write");
+      databases.beginCommand(countsHits, spec.touches !== false && !isQuiet);
       if (budget !== null) payForArguments(budget, spec, args);
       if (horizonMs !== 0) this.refuseOverdue(horizonMs, spec, context);
       spec.run(context, spec.parse(args), reply);

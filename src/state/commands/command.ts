@@ -405,7 +405,8 @@ export interface CommandDefinition<Parsed = unknown> extends CommandDocs {
   parse(args: Args): Parsed;
   /**
    * True if a write would change nothing now. The node may then run it as a read, without a log
-   * entry. @throws CommandError that `run` would throw.
+   * entry. Such a write overtakes the pending writes of other connections, so a command that undoes
+   * them, such as DEL, must not have this. @throws CommandError that `run` would throw.
    */
   changesNothing?(context: CommandContext, parsed: Parsed): boolean;
   /**

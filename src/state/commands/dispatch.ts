@@ -58,12 +58,15 @@ export function hasArity({ isSubcommand, arity }: CommandSpec, { count }: Args):
   return arityFits(arity, isSubcommand ? count + 1 : count);
 }
 
-/** True if the write needs no log entry, because it changes nothing or its reply is an error. */
+/**
+ * True if the write needs no log entry, because it changes nothing, or because it is a read for
+ * clients and its reply is an error.
+ */
 export function changesNothing(spec: CommandSpec, context: CommandContext, args: Args): boolean {
   try {
     return spec.changesNothing?.(context, spec.parse(args)) === true;
   } catch (error) {
-    if (error instanceof CommandError || error instanceof StrongroomError) return true;
-    throw error;
+    if (!(error instanceof CommandError || error instanceof StrongroomError)) throw error;
+    return !spec.flags.includes("write");
   }
 }

@@ -28,6 +28,7 @@ export const hsetnx = defineCommand<Parsed>({
   complexity: "O(log N)",
   arguments: "key@0 field value",
   parse: (args) => ({ key: args.bytes(0), field: args.bytes(1), value: args.bytes(2) }),
+  changesNothing: ({ db }, { key, field }) => db.hash(key).expireAt(field) >= 0,
   run({ db }, { key, field, value }, reply) {
     const hash = db.hash(key);
     requireRoom(hash);

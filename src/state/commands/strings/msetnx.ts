@@ -22,6 +22,8 @@ export const msetnx = defineCommand<Buffer[]>({
   complexity: "O(1) per key",
   arguments: "data*{key@0 value}",
   parse: (args) => pairsOf(args, "msetnx"),
+  // Only the first key is checked, because no budget limits this lookup.
+  changesNothing: ({ db }, [key]) => db.exists(key),
   run({ db }, pairs, reply) {
     for (let i = 0; i < pairs.length; i += 2) {
       if (!db.exists(pairs[i])) continue;

@@ -101,6 +101,8 @@ export const set = defineCommand<Parsed>({
     parsed.options = args.count === 2 ? undefined : parseStringOptions(args, 2, "set");
     return parsed;
   },
+  changesNothing: ({ db }, { args, options }) =>
+    options?.condition === "nx" && db.exists(args.bytes(0)),
   preload: {
     isShort: ({ options }) => options?.get === false && options.comparison === undefined,
     readsNothing: ({ options }) => options === undefined,

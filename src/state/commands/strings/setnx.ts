@@ -28,6 +28,7 @@ export const setnx = defineCommand<Parsed>({
   complexity: "O(1)",
   arguments: "key@0 value",
   parse: (args) => ({ key: args.bytes(0), value: args.bytes(1) }),
+  changesNothing: ({ db }, { key }) => db.exists(key),
   run({ db }, { key, value }, reply) {
     if (db.exists(key)) {
       reply.integer(0);
