@@ -34,7 +34,7 @@ const tokenBucket = `
   redis.call('HSET', KEYS[1], 'tokens', tokens - 1, 'at', now)
   redis.call('EXPIRE', KEYS[1], 600)
   return 1`;
-const unlock = `
+export const unlock = `
   if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end
   return 0`;
 /** About 12 KB, like the scripts of job queues. */

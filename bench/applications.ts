@@ -6,9 +6,7 @@
  */
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { basename, join } from "node:path";
+import { basename } from "node:path";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect, type TLSSocket } from "node:tls";
@@ -26,14 +24,15 @@ import type { CompareOptions } from "./compare.ts";
 import {
   clientOptions,
   type Deployment,
-  Deployments,
   login,
   throughFollower,
+  timed,
+  withDeployments,
 } from "./deployment.ts";
 import { latenciesAt } from "./fixed-rate.ts";
 import { runJobs } from "./jobs.ts";
 import { clients } from "./load.ts";
-import { closeAll, condaProgram } from "./servers.ts";
+import { condaProgram } from "./servers.ts";
 import { geometricMean, median, quantile } from "./statistics.ts";
 
 const benchmark = condaProgram("valkey-server", "valkey-benchmark");
@@ -70,18 +69,6 @@ function benchmarkArgs({ tlsPort }: Deployment): string[] {
   return [...address, ...user, "-c", clients, "-r", applicationKeys, "--csv"].map(String);
 }
 
-/** @param run - Resolves with the number of operations that were completed in the meantime. */
-async function timed({ primary, processes }: Deployment, run: () => Promise<number>) {
-  const totalSeconds = (): number => processes.reduce((sum, each) => sum + each.cpuSeconds(), 0);
-  const before = { total: totalSeconds(), thread: primary.mainThreadMs(), ms: performance.now() };
-  const count = await run();
-  return {
-    rate: (count * 1000) / (performance.now() - before.ms),
-    threadUs: ((primary.mainThreadMs() - before.thread) * 1000) / count,
-    totalUs: ((totalSeconds() - before.total) * 1e6) / count,
-  };
-}
-
 async function callsOf(deployment: Deployment, [name]: Command): Promise<number> {
   const { admin } = deployment;
   const line = new RegExp(`cmdstat_${name}:calls=(\\d+)`, "i");
@@ -90,8 +77,7 @@ async function callsOf(deployment: Deployment, [name]: Command): Promise<number>
 
 /** The server counts the operations, because the client's own figure includes its handshakes. */
 async function saturate(deployment: Deployment, load: ApplicationLoad, seconds: number) {
-  if (load === bullMq)
-    return timed(deployment, () => runJobs(clientOptions(deployment), 3 * seconds));
+  if (load === bullMq) return timed(deployment, () => runJobs(deployment, 3 * seconds));
   const commands = commandsFor(deployment, load);
   const words = commands.flatMap((command) => [";", ...command]).slice(1);
   const mode = ["-k", load.reconnects ? "0" : "1", "--duration", String(Math.ceil(seconds) + 60)];
@@ -200,9 +186,7 @@ export async function compareApplications(nodes: number, options: ApplicationOpt
   const size = nodes === 1 ? "one node" : `${nodes} nodes`;
   const latency = rate > 0 ? `, latency at ${rate}/s` : "";
   console.log(`\nApplications, ${size}, TLS, ${clients} clients, ${rounds} rounds${latency}`);
-  const folder = mkdtempSync(join(tmpdir(), "strongroom-bench-"));
-  const deployments = new Deployments(folder, nodes);
-  try {
+  return withDeployments(nodes, async (deployments) => {
     await deployments.addStrongroom("strongroom");
     if (!together) await deployments.addValkey();
     for (const other of options.beside) await deployments.addStrongroom(basename(other), other);
@@ -215,11 +199,5 @@ export async function compareApplications(nodes: number, options: ApplicationOpt
     }
     printMeans(all, rows);
     return ratios;
-  } finally {
-    for (const { admin, follower } of deployments.all) {
-      admin.disconnect();
-      follower?.admin.disconnect();
-    }
-    await closeAll(deployments.processes, folder);
-  }
+  });
 }

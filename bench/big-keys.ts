@@ -8,7 +8,7 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { argumentsOf, type Family, families } from "./big-commands.ts";
-import { makeRivals, type Server } from "./servers.ts";
+import { makeBeside, type Server } from "./servers.ts";
 
 /** Shorter Valkey times are rounded up to this, because no client would notice the difference. */
 const noticedMs = 1;
@@ -126,9 +126,9 @@ function print(rows: readonly Row[]): void {
 
 /** @param names - The families to measure. Empty means all. */
 export async function run(rounds: number, names: readonly string[]): Promise<void> {
-  const rivals = await makeRivals({ fsync: "always", cacheBytes: undefined });
+  const rivals = { fsync: "always", cacheBytes: undefined };
+  const { servers, close } = await makeBeside(rivals, [], false);
   try {
-    const servers = rivals.servers.slice(0, 2);
     for (const server of servers) await server.start();
     const rows: Row[] = [];
     for (const [name, family] of Object.entries(families))
@@ -136,6 +136,6 @@ export async function run(rounds: number, names: readonly string[]): Promise<voi
         rows.push(...(await measure(servers, family, rounds)));
     print(rows);
   } finally {
-    await rivals.close();
+    await close();
   }
 }

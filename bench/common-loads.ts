@@ -25,10 +25,7 @@ const user = ["HSET", key("user:__rand_int__"), ...many(5, (n) => [`field${n}`, 
 const scores = ["ZADD", key("board"), "__rand_int__", member];
 /** Number of commands after which random keys have covered 95 % of the key space. */
 const allKeys = 3 * commonKeys;
-/**
- * Repeats the last two arguments in one command. kvrocks would take minutes with individual
- * commands.
- */
+/** Repeats the last two arguments in one command, which fills a server sooner. */
 const inBulk = (start: readonly string[], command: readonly string[]) => ({
   command: [...start, ...many(100, () => command.slice(-2))],
   times: allKeys / 100,

@@ -6,7 +6,7 @@
  */
 import type { Panel } from "./chart.ts";
 import { commonKeys, commonLoads } from "./common-loads.ts";
-import { benchmark, benchmarkFor, fill, type Load, loads, type Measured, prepare } from "./load.ts";
+import { benchmark, benchmarkFor, fill, type Load, type Measured, prepare } from "./load.ts";
 import { enterProduction, productionClient } from "./production.ts";
 import { makeBeside, type Rivals, type Server } from "./servers.ts";
 import { geometricMean, median } from "./statistics.ts";
@@ -151,35 +151,4 @@ function printMean({ title, ratios }: Panel): void {
   const all = [...ratios.values()];
   const [mean, least] = [geometricMean(all), Math.min(...all)].map((ratio) => ratio.toFixed(2));
   console.log(`  geometric mean: ${mean} of ${title}; the lowest is ${least}`);
-}
-
-/**
- * Fills the servers with values of 1 KiB. Background work of one server must not slow another one
- * down, so each measurement waits until that work has finished.
- */
-export async function compareLarge(keys: number, options: CompareOptions): Promise<void> {
-  const all = chosen(loads, options);
-  if (all.length === 0) return;
-  console.log(`\n${keys.toLocaleString("en")} keys of 1 KiB, 50 clients, ${options.rounds} rounds`);
-  const { servers, close } = await makeBeside(options, options.beside, false);
-  try {
-    for (const server of servers) {
-      await server.start();
-      const rate = Math.round(keys / (await fill(server.port, keys)));
-      console.log(`  ${server.name}: filled at ${rate.toLocaleString("en")}/s`);
-      await server.stop();
-      await server.start();
-    }
-    await servers[0].quiet();
-    for (const load of all)
-      await inRounds(servers, load, options.rounds, async (server) => {
-        await Promise.all(servers.filter((other) => other !== server).map((each) => each.quiet()));
-        await warmUp(server, load, keys);
-        return measure(server, load, keys, options.seconds);
-      });
-    await servers[0].kill();
-    console.log(`  start after a kill: ${Math.round(await servers[0].start())} ms`);
-  } finally {
-    await close();
-  }
 }

@@ -6,15 +6,26 @@
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdtempSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
 import { storedScript } from "./application-loads.ts";
-import { condaProgram, freePort, makeEtcd, makeOurs, makeRedis, type Server } from "./servers.ts";
+import {
+  closeAll,
+  condaProgram,
+  freePort,
+  makeEtcd,
+  makeOurs,
+  makeRedis,
+  type Server,
+} from "./servers.ts";
 
 export const login = { username: "app", password: "benchmark" };
 const host = "127.0.0.1";
 const electionAttempts = 300;
+
+const urlOf = ({ port }: Server): string => `http://${host}:${port}`;
 
 export interface Deployment {
   readonly name: string;
@@ -26,6 +37,8 @@ export interface Deployment {
   readonly follower: { readonly tlsPort: number; readonly admin: Redis } | null;
   /** All nodes and etcd members. */
   readonly processes: readonly Server[];
+  /** Empty for Valkey, and for a single node. */
+  readonly etcdUrls: readonly string[];
   /** True if a client must send WAITAOF to learn that its write is on two disks. */
   readonly needsWait: boolean;
 }
@@ -41,8 +54,21 @@ export function throughFollower(deployment: Deployment): Deployment[] {
   return follower ? [{ ...deployment, name: `${name}, follower`, tlsPort: follower.tlsPort }] : [];
 }
 
+/** @param run - Resolves with the number of operations that were completed in the meantime. */
+export async function timed({ primary, processes }: Deployment, run: () => Promise<number>) {
+  const totalSeconds = (): number => processes.reduce((sum, each) => sum + each.cpuSeconds(), 0);
+  const before = { total: totalSeconds(), thread: primary.mainThreadMs(), ms: performance.now() };
+  const count = await run();
+  return {
+    count,
+    rate: (count * 1000) / (performance.now() - before.ms),
+    threadUs: ((primary.mainThreadMs() - before.thread) * 1000) / count,
+    totalUs: ((totalSeconds() - before.total) * 1e6) / count,
+  };
+}
+
 /** The deployments of one comparison, which share a folder and a certificate. */
-export class Deployments {
+class Deployments {
   readonly all: Deployment[] = [];
   /** Every process that was created, for the caller to end. */
   readonly processes: Server[] = [];
@@ -71,13 +97,13 @@ export class Deployments {
       const tlsPort = await freePort();
       const flags = ["--tls-port", tlsPort, "--tls-cert", this.certificate, "--tls-key", this.key];
       if (etcd.length > 0) flags.push("--founders", etcd.length, "--peer-port", await freePort());
-      for (const { port } of etcd) flags.push("--etcd", `http://${host}:${port}`);
+      for (const member of etcd) flags.push("--etcd", urlOf(member));
       nodes.set(await makeOurs(name, this.newFolder(), checkout, flags.map(String), kek), tlsPort);
     }
     await this.add(nodes, etcd, false);
   }
 
-  async addValkey(): Promise<void> {
+  async addValkey(more: readonly string[] = []): Promise<void> {
     const nodes = new Map<Server, number>();
     while (nodes.size < this.nodeCount) {
       const tlsPort = await freePort();
@@ -85,7 +111,7 @@ export class Deployments {
       const flags = [
         ...["--tls-port", tlsPort, "--tls-auth-clients", "no"],
         ...["--tls-cert-file", this.certificate, "--tls-key-file", this.key],
-        ...["--repl-diskless-sync-delay", 0],
+        ...["--repl-diskless-sync-delay", 0, ...more],
         ...(primary === undefined ? [] : ["--replicaof", host, primary.port]),
       ].map(String);
       const program = condaProgram("valkey-server");
@@ -111,10 +137,30 @@ export class Deployments {
     const processes = [...nodes.keys(), ...etcd];
     const other = needsWait ? undefined : [...nodes].find(([node]) => node !== primary);
     const follower = other ? { tlsPort: other[1], admin: new Redis(other[0].port, host) } : null;
-    this.all.push({ name: primary.name, primary, tlsPort, admin, follower, processes, needsWait });
+    const { name } = primary;
+    const etcdUrls = etcd.map(urlOf);
+    this.all.push({ name, primary, tlsPort, admin, follower, processes, etcdUrls, needsWait });
     const rules = ["on", `>${login.password}`, "~app:*", "&app:*", "+@all", "-@dangerous", "+info"];
     await admin.call("ACL", "SETUSER", login.username, ...rules);
     await admin.call("SCRIPT", "LOAD", storedScript);
+  }
+}
+
+/** Ends all deployments that `use` has added, and deletes their files. */
+export async function withDeployments<T>(
+  nodeCount: number,
+  use: (deployments: Deployments) => Promise<T>,
+): Promise<T> {
+  const folder = mkdtempSync(join(tmpdir(), "strongroom-bench-"));
+  const deployments = new Deployments(folder, nodeCount);
+  try {
+    return await use(deployments);
+  } finally {
+    for (const { admin, follower } of deployments.all) {
+      admin.disconnect();
+      follower?.admin.disconnect();
+    }
+    await closeAll(deployments.processes, folder);
   }
 }
 

@@ -3,15 +3,48 @@
  * several scripts.
  * @module
  */
-import { type ConnectionOptions, Queue, Worker } from "bullmq";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { Queue, Worker } from "bullmq";
+import { Redis } from "ioredis";
+import { clientOptions, type Deployment } from "./deployment.ts";
 
 const slots = 50;
 
+/**
+ * Holds back the result of each script until a replica has synced it, which BullMQ cannot do
+ * itself. A WAIT blocks the connection, so one covers all scripts that were sent before it.
+ */
+class WaitingClient extends Redis {
+  private sentWait: Promise<unknown> = Promise.resolve();
+  private nextWait: Promise<unknown> | null = null;
+
+  override sendCommand(...call: Parameters<Redis["sendCommand"]>): unknown {
+    const reply = super.sendCommand(...call);
+    if (!call[0].name.startsWith("eval")) return reply;
+    this.nextWait ??= this.sendWait();
+    return Promise.all([reply, this.nextWait]).then(([result]) => result);
+  }
+
+  private async sendWait(): Promise<void> {
+    await this.sentWait;
+    await nextTurn();
+    this.nextWait = null;
+    this.sentWait = this.wait(1, 0);
+    await this.sentWait;
+  }
+}
+
 /** @returns the number of completed jobs. */
-export async function runJobs(connection: ConnectionOptions, seconds: number): Promise<number> {
-  const options = { connection, prefix: "app", skipVersionCheck: true };
-  const queue = new Queue("bench", { ...options, defaultJobOptions: { removeOnComplete: true } });
-  const worker = new Worker("bench", async () => {}, { ...options, concurrency: slots });
+export async function runJobs(deployment: Deployment, seconds: number): Promise<number> {
+  const Client = deployment.needsWait ? WaitingClient : Redis;
+  const connect = () => new Client({ ...clientOptions(deployment), maxRetriesPerRequest: null });
+  const [adding, working] = [connect(), connect()].map((connection) => ({
+    connection,
+    prefix: "app",
+    skipVersionCheck: true,
+  }));
+  const queue = new Queue("bench", { ...adding, defaultJobOptions: { removeOnComplete: true } });
+  const worker = new Worker("bench", async () => {}, { ...working, concurrency: slots });
   let completed = 0;
   const begin = performance.now();
   const add = () => queue.add("job", { to: "ada@example.com" });
@@ -28,6 +61,7 @@ export async function runJobs(connection: ConnectionOptions, seconds: number): P
   } finally {
     await worker.close();
     await queue.close();
+    for (const { connection } of [adding, working]) await connection.quit();
   }
   return completed;
 }

@@ -1,6 +1,6 @@
 /**
- * `npm run bench`: compares Strongroom with Valkey and kvrocks on this machine. README.md in this
- * folder lists the parts and the options.
+ * `npm run bench`: compares Strongroom with Valkey on this machine. README.md in this folder
+ * lists the parts and the options.
  * @module
  */
 import { writeFileSync } from "node:fs";
@@ -8,7 +8,8 @@ import { parseArgs } from "node:util";
 import { compareApplications } from "./applications.ts";
 import { chart, type Panel } from "./chart.ts";
 import { commonKeys, commonLoads } from "./common-loads.ts";
-import { type CompareOptions, compareCommon, compareLarge, profiles } from "./compare.ts";
+import { type CompareOptions, compareCommon, profiles } from "./compare.ts";
+import { compareFewClients } from "./few-clients.ts";
 import { fill, type Load, loads, prepare } from "./load.ts";
 import { makeServers } from "./servers.ts";
 import { compareSize, sizeSteps } from "./size.ts";
@@ -118,13 +119,12 @@ const parts: Record<string, () => Promise<unknown> | unknown> = {
     }
     if (values.chart !== undefined) writeFileSync(values.chart, chart(panels));
   },
-  primitives: async () => import("./primitives.ts"),
-  log: async () => (await import("./log.ts")).run(),
-  store: async () => (await import("./store.ts")).run(),
-  common: () => compareCommon(options),
-  large: async () => {
-    for (const keys of values.keys) await compareLarge(Number(keys), options);
+  "few-clients": async () => {
+    const seconds = Number(values.seconds ?? 0.5);
+    for (const nodes of values.nodes)
+      await compareFewClients(Number(nodes), { ...options, seconds });
   },
+  common: () => compareCommon(options),
 };
 const inTurnsOf: Record<string, readonly Load[]> = { turns: loads, "common-turns": commonLoads };
 const ofPart = inTurnsOf[values.only ?? ""];
@@ -133,9 +133,7 @@ if (ofPart !== undefined) {
   const chosen = load.length === 0 ? ofPart : ofPart.filter(({ name }) => load.includes(name));
   for (const keys of ofPart === loads ? values.keys : [commonKeys])
     await inTurns(Number(keys), Number(rounds), Number(seconds), beside, chosen);
-} else if (values.only === "cluster")
-  await (await import("./cluster.ts")).run(Number(values.rounds));
-else if (values.only === "size")
+} else if (values.only === "size")
   for (const keys of values.keys)
     for (const valueBytes of values["value-bytes"])
       await compareSize({
@@ -151,21 +149,15 @@ else if (values.only === "scale")
   await (await import("./scale.ts")).run(Number(values.seconds ?? 10));
 else if (values.only === "backup")
   await (await import("./backup.ts")).run(Number(values.megabytes), Number(values.rounds));
-else if (values.only === "cold") await (await import("./cold.ts")).run(options.seconds);
 else if (values.only === "big-keys")
   await (await import("./big-keys.ts")).run(options.rounds, values.load);
 else if (values.only === "queues")
   await (await import("./queues.ts")).run(options.rounds, Number(values.seconds ?? 2));
 else if (values.only === "eviction") await (await import("./eviction.ts")).run();
-else if (values.only === "search-writes")
-  await (await import("./search.ts")).measureWrites(Number(values.seconds ?? 20));
-else if (values.only === "search-rebuild")
-  for (const count of values.documents)
-    await (await import("./search.ts")).measureRebuild(Number(count));
 else if (values.only === "search") {
   const { measureQueries } = await import("./search.ts");
   for (const count of values.documents)
     await measureQueries(Number(count), !values["without-redis"]);
-} else
-  for (const [name, run] of Object.entries(parts))
-    if (values.only === undefined || values.only === name) await run();
+} else if (values.only === undefined) for (const run of Object.values(parts)) await run();
+else if (values.only in parts) await parts[values.only]();
+else throw new Error(`there is no benchmark named ${values.only}; bench/README.md lists them`);

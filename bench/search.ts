@@ -8,10 +8,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
-import { commonKeys, commonLoads } from "./common-loads.ts";
 import { type Document, dimensions, documentSource, dotProduct, wordOf } from "./documents.ts";
 import { closeAll, condaProgram, makeOurs, makeRedis, type Server } from "./servers.ts";
-import { comparison, takeTurns } from "./turns.ts";
 
 type Command = [name: string, ...args: (string | number | Buffer)[]];
 
@@ -179,45 +177,12 @@ async function measureRedis(server: Server, expected: Set<string>[]): Promise<vo
   await measurePing(server, "VSIM", similar());
 }
 
-/** Compares a node that has an index with one that has none. The keys are outside the index. */
-export async function measureWrites(seconds: number): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), "strongroom-bench-"));
-  const node = (name: string) => makeOurs(name, mkdtempSync(join(folder, name)));
-  const servers = [await node("indexed"), await node("plain")];
-  try {
-    for (const server of servers) await server.start();
-    await connected(servers[0], (client) => client.call("FT.CREATE", ...createIndex));
-    print("\nThe speed of a node with an index, as a multiple of one without");
-    for (const load of commonLoads.filter(({ name }) => /^SET( -P \d+)?$/.test(name))) {
-      const [indexed, plain] = await takeTurns(servers, load, commonKeys, seconds);
-      const { ratio, low, high } = comparison(indexed, plain);
-      print(`  ${load.name}: ${ratio.toFixed(2)} (${low.toFixed(2)} to ${high.toFixed(2)})`);
-    }
-  } finally {
-    await closeAll(servers, folder);
-  }
-}
-
 async function load(server: Server, count: number): Promise<void> {
   await server.start();
   await connected(server, (client) => client.call("FT.CREATE", ...createIndex));
   await fill(server, count, (key, { vector, ...fields }) => {
     return ["HSET", key, ...Object.entries(fields).flat(), "vector", blobOf(vector)];
   });
-}
-
-/** Measures only the time from a restart to the first answer. */
-export async function measureRebuild(count: number): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), "strongroom-bench-"));
-  const server = await makeOurs("Strongroom", folder);
-  print(`\n${count.toLocaleString("en")} documents with ${dimensions} dimensions`);
-  try {
-    await load(server, count);
-    await server.quiet();
-    await restart(server, ["FT.SEARCH", "i", "*", "LIMIT", 0, 0]);
-  } finally {
-    await closeAll([server], folder);
-  }
 }
 
 /** @param hasRedis - Redis needs about 20 minutes to load a million vectors. */

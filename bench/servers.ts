@@ -226,22 +226,6 @@ export function condaProgram(packageName: string, program = packageName): string
   return join(root, ".conda", packageName, "bin", program);
 }
 
-async function makeKvrocks(
-  folder: string,
-  fsync: string,
-  flags: readonly string[],
-): Promise<Server> {
-  const dir = join(folder, "kvrocks");
-  mkdirSync(dir);
-  const port = await freePort();
-  return new ChildServer("kvrocks", port, [
-    condaProgram("kvrocks"),
-    ...["--port", String(port), "--bind", "127.0.0.1", "--dir", dir, "--log-dir", dir],
-    ...["--rocksdb.write_options.sync", fsync === "always" ? "yes" : "no"],
-    ...flags,
-  ]);
-}
-
 /** `scripts/elasticmq.sh` downloads it. It keeps its messages in memory. */
 export async function makeElasticMq(): Promise<Server> {
   const port = await freePort();
@@ -257,7 +241,7 @@ export async function makeElasticMq(): Promise<Server> {
 }
 
 export interface Rivals {
-  /** `always` or `everysec`. With `everysec`, kvrocks leaves its log to the operating system. */
+  /** `always` or `everysec`. */
   readonly fsync: string;
   /** Strongroom's cache size. Undefined means the default. */
   readonly cacheBytes: string | undefined;
@@ -268,17 +252,6 @@ function flagsOf({ fsync, cacheBytes }: Rivals): string[] {
     ...(fsync === "always" ? [] : ["--appendfsync", fsync]),
     ...(cacheBytes === undefined ? [] : ["--cache-bytes", cacheBytes]),
   ];
-}
-
-/** Creates Strongroom, Valkey and kvrocks, in this order, with new folders. Does not start them. */
-export async function makeRivals(rivals: Rivals, kvrocksFlags: string[] = []) {
-  const folder = mkdtempSync(join(tmpdir(), "strongroom-bench-"));
-  const servers = [
-    await makeOurs("strongroom", folder, root, flagsOf(rivals)),
-    await makeRedis("Valkey", folder, rivals.fsync, condaProgram("valkey-server")),
-    await makeKvrocks(folder, rivals.fsync, kvrocksFlags),
-  ];
-  return { servers, close: () => closeAll(servers, folder) };
 }
 
 /**

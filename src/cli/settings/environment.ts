@@ -23,7 +23,7 @@ const otherSecrets = ["PKCS11_PIN", "SOURCE_PASSWORD", "TO_PASSWORD", "USER_PASS
 const plain = ["CONFIG", "NATIVE", "PROGRAM_DIR", "HOME_PASSWORD"].map((name) => prefix + name);
 const others = [...plain, ...otherSecrets];
 const ofTests = [
-  ...["BENCH_DIR", "FAULT_SECONDS", "MUTATOR", "OTHER_KEK", "SEED", "SEEDS"],
+  ...["FAULT_SECONDS", "MUTATOR", "OTHER_KEK", "SEED", "SEEDS"],
   ...["TEST_DIR", "TEST_KEK", "TEST_KEK_2", "TEST_KEYS", "TEST_LONG", "TEST_MINUTES"],
   "TEST_STEPS",
 ];
