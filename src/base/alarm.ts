@@ -425,6 +425,15 @@ const rows = {
     message: "old log files could not be deleted; the next flush will retry",
     remedy: "if this happens repeatedly, check the disk, or etcd in a cluster",
   },
+  "machine-slow": {
+    severity: "warning",
+    area: "service",
+    endedBy: "cause",
+    message: "this machine is much slower than another one of its group, and may delay all writes",
+    remedy:
+      "move all leadership away from it with `strongroom cluster failover --away-from NODE`, and " +
+      "then check its disk and its CPU",
+  },
   "member-file-failed": {
     severity: "warning",
     area: "service",

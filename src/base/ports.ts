@@ -92,12 +92,20 @@ export interface WatchedWork {
   readonly expectedBytes: () => number;
 }
 
+/** How often something has happened, and how long it has taken in all. */
+export interface Timings {
+  readonly count: number;
+  readonly totalMs: number;
+}
+
 /** Terminates the process when its main thread is stuck. Limits are in milliseconds of CPU time. */
 export interface Watchdog {
   /** Sets the limit for one turn of the event loop outside of entries. Initially Infinity. */
   limitTurns(cpuMsMax: number): void;
   /** Starts recording evidence of why the process dies. Call it once. @throws system errors. */
   watch?(work: WatchedWork): void;
+  /** By how much the watchdog's own thread, which mostly sleeps, has woken up late so far. */
+  lateWakeUps?(): Timings;
   /** Restarts the timer for the current event loop turn or entry. */
   noteProgress?(): void;
   /** @param mark - Written and synced before the process is terminated during this entry. */

@@ -58,6 +58,7 @@ import { Introductions } from "./introductions.ts";
 import { checkMs, KeyringPublisher } from "./keyring.ts";
 import { LeaderContact } from "./leader-contact.ts";
 import { Leadership } from "./leadership.ts";
+import { type MachineSpeed, watchSpeed } from "./machine-speed.ts";
 import { NodeMachines } from "./machines/machines.ts";
 import { acceptsWrites, peersOf, statusAt } from "./peer-status.ts";
 import { isDeparture } from "./recovery/leave-log.ts";
@@ -96,6 +97,7 @@ export class Membership implements ClusterRole {
   readonly logSince: number;
   readonly leadership: Leadership;
   readonly contact: LeaderContact;
+  readonly speed: MachineSpeed | null;
   /** Null if there is only one group. */
   readonly slotMigrations: SlotMigrations | null = null;
   private readonly groupCalls: GroupCalls | null = null;
@@ -144,9 +146,11 @@ export class Membership implements ClusterRole {
     this.changed = changed;
     replica.state.onChange(changed);
     this.leadership = new Leadership(replica, log, encryption, changed);
+    this.speed = watchSpeed(replica, log);
     log.deferElections(
       () =>
         this.isLeaving ||
+        Boolean(this.speed?.slowness) ||
         replica.executor.waiting ||
         this.refusesWrites ||
         replica.search.isRebuilding ||
@@ -372,6 +376,7 @@ export class Membership implements ClusterRole {
     const appliedMin = machine.appliedIndex - behindEntriesMax;
     const status = await statusAt(node, to);
     if (!acceptsWrites(status) || (status?.scrub?.corruptedSegments ?? 0) > 0) return;
+    if (status?.cluster?.speed?.slowness) return;
     // A named successor takes over immediately, even if it cannot answer queries yet.
     if (status !== null && status.appliedIndex >= appliedMin && status.rebuildsSearch !== true)
       await this.leadership.resign(to.incarnation);

@@ -172,7 +172,7 @@ function plaintextIn(log: ClusterLog, { control, clusterRole }: StatusSource) {
 
 function roleOf(group: StatusSource, log: ClusterLog): ClusterStatus {
   const { node } = group;
-  const { reach, migration } = group.clusterRole;
+  const { reach, migration, speed } = group.clusterRole;
   const plaintextInEtcd = plaintextIn(log, group);
   return {
     role: reach.isLeader ? "leader" : "follower",
@@ -182,6 +182,9 @@ function roleOf(group: StatusSource, log: ClusterLog): ClusterStatus {
     incapable: incapacityOf(group),
     ...(plaintextInEtcd && { plaintextInEtcd }),
     ...(migration && { movedShare: migration.scannedShare }),
+    ...(speed && {
+      speed: { address: log.self.peerAddress, recent: speed.recent, slowness: speed.slowness },
+    }),
     kekIds: node.kekSet.keks.map(({ id }) => id),
     configuredKekIds: node.kekSet.configuredIds,
     peerKeyFloors: node.trust?.floors ?? {},

@@ -5,7 +5,14 @@
 
 import { renameSync } from "node:fs";
 import { expect, test } from "vitest";
-import { until } from "../../src/platform/testing/wait.ts";
+import { clientUrlOf } from "../../src/cluster/machines/addresses.ts";
+import { credentialsOf } from "../../src/cluster/machines/authority.ts";
+import { unwrapSecret } from "../../src/cluster/machines/member-file.ts";
+import { openKek } from "../../src/crypto/kek/open.ts";
+import { systemRandom } from "../../src/platform/crypto/random.ts";
+import { GrpcConnection, GrpcError } from "../../src/platform/net/grpc.ts";
+import { pause, until } from "../../src/platform/testing/wait.ts";
+import { atMember, statusOf, walSyncsOf } from "../../src/storage/log/etcd/client/maintenance.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { Machine, newKek } from "../support/machines.ts";
 import { untilReady } from "../support/program.ts";
@@ -55,6 +62,58 @@ test("status: it says whether the cluster can lose a machine", { timeout }, asyn
   await prints(a, "health", "can lose any one machine");
   await until(() => Object.keys(a.file.nodes).length === 3);
   await write("own");
+});
+
+/** The machine with etcd's leader. Its member must also report its syncs. */
+async function etcdLeader(): Promise<Machine> {
+  const kek = await openKek(shared.kek[0]);
+  const secret = await unwrapSecret(a.file, [kek]).finally(() => kek.close());
+  const tls = credentialsOf({ file: a.file, secret }, systemRandom);
+  const connect = (url: string) => new GrpcConnection(url, tls);
+  const servers = { connect, endpoints: [] };
+  let found: Machine | undefined;
+  await until(async () => {
+    const status = await atMember(servers, clientUrlOf(a.address), statusOf);
+    const id = status instanceof GrpcError ? "" : status.leader.toString(16);
+    found = all.find(({ file }) => file.memberId === id);
+    const syncs = found && (await walSyncsOf(servers, clientUrlOf(found.address)));
+    return (syncs?.totalMs ?? 0) > 0;
+  });
+  return found as Machine;
+}
+
+test("health: it names a slow machine, and the command that relieves it", { timeout }, async () => {
+  const slow = await etcdLeader();
+  const other = slow === a ? b : a;
+  const nodeId = a.file.nodes[slow.address];
+  expect(await other.run("cluster", "failover", nodeId)).toMatchObject({ status: 0 });
+  const pid = slow.pidOf("node");
+  let isSlow = true;
+  const throttling = (async () => {
+    for (; isSlow; await pause(150)) {
+      process.kill(pid, "SIGSTOP");
+      await pause(600);
+      process.kill(pid, "SIGCONT");
+    }
+  })();
+  const command = `cluster failover --away-from ${nodeId}`;
+  try {
+    const isNamed = ({ what }: { what: string }) => what.includes(`${slow.address} is slow`);
+    await until(async () => {
+      await pause(1000);
+      return (await other.admin.getHealth({})).alarms.some(isNamed);
+    });
+    await prints(other, "health", command);
+    const { status, output } = await other.run(...command.split(" "));
+    expect(status, output).toBe(0);
+  } finally {
+    isSlow = false;
+    await throttling;
+  }
+  const { members } = await other.admin.getCluster({ runningOnly: true });
+  const leader = members.find(({ leads }) => leads)?.peerAddress;
+  expect(leader).not.toBe(slow.address);
+  expect((await etcdLeader()).address).toBe(leader);
 });
 
 test("doctor: it names the machines that are down, and the remedy", { timeout }, async () => {

@@ -9,22 +9,34 @@ import { print } from "../admin/print.ts";
 import { addTarget, clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 
+type FailoverOptions = Options & { readonly awayFrom?: string };
+
 export function addFailover(cluster: Command, context: CliContext): void {
   addTarget(cluster.command("failover"))
     .summary("hand leadership of a group to another node")
     .description("The leader finishes the writes in flight, then hands over. No write is lost.")
-    .argument("<node>", "id of the new leader, as shown by `cluster status`")
+    .argument("[node]", "id of the new leader, as shown by `cluster status`")
+    .option(
+      "--away-from <node>",
+      "instead, move the leaders of the group and of its own etcd off this node's machine",
+    )
     .option("--request-id <id>", "retry a request whose response was lost")
     .addHelpText("after", "\nExample:\n  $ strongroom cluster failover node-62927a06e686fbbe")
-    .action(async (nodeId: string, options: Options) => {
+    .action(async (given: string | undefined, options: FailoverOptions, command: Command) => {
+      const nodeId = given ?? "";
+      const { awayFrom = "" } = options;
+      if ((nodeId === "") === (awayFrom === ""))
+        command.error("error: name either the new leader, or a node with '--away-from'");
       const { members } = await (await clientOf(context, options)).getCluster({
         runningOnly: true,
       });
-      const group = members.find((one) => one.nodeId === nodeId)?.group;
-      if (group === undefined) throw new StrongroomError("CLUSTER_NO_SUCCESSOR", nodeId);
+      const named = nodeId || awayFrom;
+      const group = members.find((one) => one.nodeId === named)?.group;
+      if (group === undefined)
+        throw new StrongroomError(nodeId ? "CLUSTER_NO_SUCCESSOR" : "CLUSTER_NODE_UNKNOWN", named);
       const client = await clientOf(context, { ...options, group });
       const done = await change(context, options, (requestId) =>
-        client.failover({ nodeId, requestId }),
+        client.failover({ nodeId, awayFrom, requestId }),
       );
       print(context, options, done, () => [`node ${done.leader} leads group ${group}`]);
     });

@@ -30,13 +30,15 @@ import {
 } from "../../storage/log/cluster-log.ts";
 import { voterCount } from "../../storage/log/etcd/members/plan.ts";
 import { inTime } from "../doctor/examination.ts";
-import { addressOf } from "./addresses.ts";
+import { addressOf, clientUrlOf } from "./addresses.ts";
 import { type RespondingNode, reportMachines } from "./report.ts";
 import { advanceRollover } from "./rollover.ts";
 import { encodeToken } from "./token.ts";
 
 /** Longer than the lock of a change that has failed. */
 const removalRetries = { backoff: 500, deadlineMs: 25_000 };
+/** etcd gives up a transfer of its leadership after an election timeout. */
+const moveRetries = { backoff: 500, attemptsMax: 3 };
 const statusMsMax = 2000;
 
 /** @returns false if the called node cannot reach the member with this incarnation. */
@@ -183,6 +185,11 @@ export class NodeMachines implements Machines {
     const running = members.filter(({ alive, index, isBusy }) => alive && index && !isBusy);
     const addresses = [this.log.self, ...running].map(({ peerAddress }) => peerAddress);
     return reportMachines(file, examined, reached, addresses);
+  }
+
+  moveEtcdLeader(from: string, to: string): Promise<void> {
+    const move = () => this.local.members.moveLeader(clientUrlOf(from), clientUrlOf(to));
+    return retry(this.replica.node, moveRetries, move);
   }
 
   token(): string {

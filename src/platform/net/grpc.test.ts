@@ -71,3 +71,18 @@ test("grpc: after a blocked event loop, a call fails only if the server is silen
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300);
   expect(await results).toMatchObject([{ value: Buffer.of(7) }, { reason: { status: 4 } }]);
 });
+
+test("grpc: a page is limited in size and time, and fails without a connection", async () => {
+  const connection = await connectTo((stream) => {
+    stream.respond();
+    stream.end("x".repeat(100));
+  });
+  expect(await connection.page("/metrics", 100, 60_000)).toHaveLength(100);
+  await expect(connection.page("/metrics", 99, 60_000)).rejects.toThrow("too large");
+  const silent = await connectTo(() => {});
+  await expect(silent.page("/metrics", 100, 10)).rejects.toThrow("no answer within 10 ms");
+  silent.close();
+  await expect(silent.page("/metrics", 100, 10)).rejects.toThrow("the connection was lost");
+  const refused = new GrpcConnection("http://127.0.0.1:1");
+  await expect(refused.page("/metrics", 100, 60_000)).rejects.toThrow("ECONNREFUSED");
+});

@@ -25,3 +25,20 @@ test("watchdog: it writes and syncs the mark before it ends the process", () => 
   expect(stderr).toContain("a log entry is not finishing");
   expect(stdout).toBe("synced M");
 });
+
+test("watchdog: it keeps waking up beside a busy main thread, and counts a pause as late", () => {
+  const main = `
+    const { ThreadWatchdog } = require(${JSON.stringify(join(import.meta.dirname, "watchdog.ts"))});
+    const watchdog = new ThreadWatchdog(console.error);
+    const spin = () => {
+      const { count } = watchdog.lateWakeUps();
+      while (watchdog.lateWakeUps().count < count + 2);
+      return watchdog.lateWakeUps().totalMs;
+    };
+    const beforeMs = spin();
+    child_process.execSync("kill -STOP $PPID; sleep 0.4; kill -CONT $PPID");
+    console.log(String(spin() - beforeMs));`;
+  const options = { encoding: "utf8", timeout: 60_000 } as const;
+  const { stdout, stderr } = spawnSync(process.execPath, ["--eval", main], options);
+  expect(Number(stdout), stderr).toBeGreaterThan(100);
+});

@@ -144,6 +144,15 @@ class Stall {
   }
 }
 
+let wokeMs = performance.now();
+
+function noteWakeUp(): void {
+  const nowMs = performance.now();
+  fields[field.lateMs] += Math.max(0, nowMs - wokeMs - pollMs);
+  fields[field.wakeUps]++;
+  wokeMs = nowMs;
+}
+
 /** Returns when the main thread has made progress. */
 function watch(seen: number): void {
   const stall = new Stall(seen);
@@ -151,6 +160,7 @@ function watch(seen: number): void {
     const beganMs = performance.now();
     const workedMs = othersMs();
     Atomics.wait(pause, 0, 0, pollMs);
+    noteWakeUp();
     const work = currentWork();
     isStalled = Atomics.load(turn, 0) === seen;
     if (isStalled) stall.add(work, Math.min(othersMs() - workedMs, performance.now() - beganMs));

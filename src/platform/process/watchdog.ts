@@ -11,7 +11,7 @@ import { openSync } from "node:fs";
 import { extname } from "node:path";
 import { getHeapStatistics } from "node:v8";
 import { Worker } from "node:worker_threads";
-import type { Watchdog, WatchdogMark, WatchedWork } from "../../base/ports.ts";
+import type { Timings, Watchdog, WatchdogMark, WatchedWork } from "../../base/ports.ts";
 import { loadNative } from "../native/native.ts";
 import { killProcess } from "./exit.ts";
 import { residentBytes } from "./memory.ts";
@@ -44,6 +44,9 @@ export const field = {
   markValue: 5,
   /** The resident size above which the process may be about to run out of memory. */
   residentBytesMax: 6,
+  /** The worker writes these two. See `Watchdog.lateWakeUps`. */
+  wakeUps: 7,
+  lateMs: 8,
 } as const;
 
 const heartbeatMs = 250;
@@ -54,7 +57,7 @@ const turnMask = 0x3fff_ffff;
 
 export class ThreadWatchdog implements Watchdog {
   private readonly turn = new Int32Array(new SharedArrayBuffer(4));
-  private readonly fields = new Float64Array(new SharedArrayBuffer(8 * 7));
+  private readonly fields = new Float64Array(new SharedArrayBuffer(8 * 9));
   /** The last value that this thread wrote to the counter. */
   private own = 0;
   private readonly worker: Worker;
@@ -93,6 +96,10 @@ export class ThreadWatchdog implements Watchdog {
 
   limitTurns(cpuMsMax: number): void {
     this.fields[field.turnMsMax] = cpuMsMax;
+  }
+
+  lateWakeUps(): Timings {
+    return { count: this.fields[field.wakeUps], totalMs: this.fields[field.lateMs] };
   }
 
   noteProgress(): void {

@@ -8,6 +8,7 @@ import type { Encryption } from "../../control/guards.ts";
 import type { SettingOptions } from "../../settings/options.ts";
 import type { BackupStatus } from "./backup-api.ts";
 import type { ErasureSummary } from "./erasure-api.ts";
+import type { SpeedReport } from "./machine-api.ts";
 import type { RedisReplicasStatus } from "./redis-replicas-api.ts";
 
 /**
@@ -141,6 +142,8 @@ export interface ClusterStatus {
   readonly plaintextInEtcd?: "entries" | "files";
   /** Progress of an outgoing slot migration: the fraction of keys scanned, from 0 to 1. */
   readonly movedShare?: number;
+  /** The speed of the node's machine, which is named by the node's peer address. */
+  readonly speed?: SpeedReport & { readonly address: string };
 }
 
 export interface RotateResult {

@@ -4,6 +4,7 @@
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
+import type { SpeedReport } from "./machine-api.ts";
 
 /** Whether the clients of a cluster member can reach a leader. */
 export interface LeaderReach {
@@ -23,6 +24,8 @@ export interface ClusterRole {
   readonly clockFloorMs: number;
   /** The slot migration that this node is running, or null if there is none. */
   readonly migration: { readonly scannedShare: number } | null;
+  /** Null unless the node measures the speed of its machine. */
+  readonly speed: SpeedReport | null;
   /** Closes the replica and opens a new one. Resolves once the node has joined again. */
   reopen(): Promise<void>;
   /** Registers a new incarnation of a follower's store. @throws CLUSTER_NO_LEADER. */
@@ -38,6 +41,7 @@ export const noClusterRole: ClusterRole = {
   logSince: 0,
   clockFloorMs: 0,
   migration: null,
+  speed: null,
   reopen: () => Promise.resolve(),
   registerStore: () => Promise.resolve(),
   shareKeyring: () => Promise.resolve(),

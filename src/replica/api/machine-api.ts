@@ -80,7 +80,10 @@ export const startsLog = (file: MemberFile | undefined): boolean =>
 /** What a node gets from its supervisor. */
 export interface LocalMachine {
   readonly file: MemberFile;
-  readonly members: Pick<MemberList, "examine" | "removeSpare" | "removeExtraUrls">;
+  readonly members: Pick<
+    MemberList,
+    "examine" | "removeSpare" | "removeExtraUrls" | "moveLeader" | "walSyncs"
+  >;
   /** Resolves once the change is durable. */
   update(change: Partial<MemberFile>): Promise<void>;
   /** Wraps the authority's secret, and checks that the KEK can unwrap it. @throws KEK_*. */
@@ -125,9 +128,29 @@ export interface MachineReport {
   readonly isReplacingAuthority: boolean;
 }
 
+/** Mean times over a few seconds. */
+export interface MachineDelays {
+  /** How long a thread of the node that was ready to run had to wait. Null if it is unknown. */
+  readonly wakeMs: number | null;
+  /** A sync of the machine's etcd member. Null if it is unknown, as with an external etcd. */
+  readonly syncMs: number | null;
+}
+
+export interface SpeedReport {
+  /** The last few measurements. */
+  readonly recent: readonly MachineDelays[];
+  /** In what way the machine is much slower than another one, or null if it is not. */
+  readonly slowness: string | null;
+}
+
 export interface Machines {
   /** Contacts every member and node. @throws LOG_UNREACHABLE without a quorum. */
   list(): Promise<MachineStatus[]>;
+  /**
+   * Makes the etcd member at address `to` the leader, if the one at `from` is.
+   * @throws LOG_UNREACHABLE.
+   */
+  moveEtcdLeader(from: string, to: string): Promise<void>;
   /** The token for `cluster join`. It is as sensitive as a copy of a data directory. */
   token(): string;
   /**

@@ -18,3 +18,36 @@ test("failover: a chosen node that was just elected replies once it accepts writ
   );
   expect([leader, roles]).toEqual(["a", []]);
 });
+
+/** Three nodes, of which `a` leads and `b` is slow. @returns the new leader, and etcd's moves. */
+async function awayFrom(nodeId: string): Promise<string[]> {
+  const members = ["a", "b", "c"].map((id) => ({
+    nodeId: id,
+    incarnation: id,
+    peerAddress: `${id}:1`,
+    alive: true,
+  }));
+  const moves: string[] = [];
+  let leader = "a";
+  const statusOf = async (member: { nodeId: string }) => {
+    const role = member.nodeId === leader ? "leader" : "follower";
+    const speed = { slowness: member.nodeId === "b" ? "its disk" : null };
+    return { state: "serving", cluster: { role, speed } };
+  };
+  const atLeader = async (_call: unknown, successor: string) => {
+    leader = successor;
+  };
+  const moveEtcdLeader = async (from: string, to: string) => void moves.push(`${from} to ${to}`);
+  const parts = { members, statusOf, peers: { atLeader }, machines: { moveEtcdLeader } };
+  const cluster = { ...parts, self: members[0], leader: members[0], leads: true };
+  const request = create(AdminService.method.failover.input, { awayFrom: nodeId });
+  const named = await failOver(cluster as unknown as ClusterMembership, {} as OtherGroups, request);
+  expect(named).toBe(leader);
+  return [leader, ...moves];
+}
+
+test("failover: leadership moves away from a node, and not to a slow one", async () => {
+  expect(await awayFrom("a")).toEqual(["c", "a:1 to c:1"]);
+  expect(await awayFrom("b")).toEqual(["a", "b:1 to a:1"]);
+  await expect(awayFrom("d")).rejects.toThrow("CLUSTER_NODE_UNKNOWN");
+});

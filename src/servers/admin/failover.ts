@@ -7,6 +7,8 @@ import { create } from "@bufbuild/protobuf";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { retry } from "../../base/retry.ts";
 import { waitUntil } from "../../base/wait-until.ts";
+import { inTime } from "../../cluster/doctor/examination.ts";
+import { acceptsWrites } from "../../cluster/peer-status.ts";
 import { keepAliveTime } from "../../platform/process/scheduler.ts";
 import {
   AdminService,
@@ -15,11 +17,13 @@ import {
 } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import { electionWait, resignationsMax, transferLeadership } from "../../replica/api/handover.ts";
 import type { ClusterMembership } from "../../replica/api/peer-api.ts";
+import { liveOthers, type Member } from "../../storage/log/cluster-log.ts";
 import type { OtherGroups } from "./groups.ts";
 
 /** A node may have a stale view of the leader. */
 const attemptsMax = 3;
 const retryMs = 500;
+const askMsMax = 3000;
 
 async function askLeader(
   cluster: ClusterMembership,
@@ -50,6 +54,33 @@ async function resignToAny(cluster: ClusterMembership): Promise<string> {
   throw new StrongroomError("CLUSTER_NO_SUCCESSOR");
 }
 
+/** Another node that could lead, preferably on a machine that is not slow. */
+async function chooseSuccessor(cluster: ClusterMembership): Promise<Member> {
+  let slow: Member | undefined;
+  for (const member of liveOthers(cluster)) {
+    const status = await inTime(() => cluster.statusOf(member), keepAliveTime.scheduler, askMsMax);
+    if (status instanceof Error || !acceptsWrites(status)) continue;
+    if (!status.cluster?.speed?.slowness) return member;
+    slow ??= member;
+  }
+  if (slow === undefined) throw new StrongroomError("CLUSTER_NO_SUCCESSOR");
+  return slow;
+}
+
+/**
+ * Runs on the leader. etcd's leader moves first, because the handover needs several of its commits.
+ * @returns the id of the leader.
+ */
+async function moveAway(cluster: ClusterMembership, nodeId: string): Promise<string> {
+  const { self, machines } = cluster;
+  const member = cluster.members.findLast((one) => one.nodeId === nodeId);
+  if (member === undefined) throw new StrongroomError("CLUSTER_NODE_UNKNOWN", nodeId);
+  const leader = nodeId === self.nodeId ? await chooseSuccessor(cluster) : self;
+  await machines?.moveEtcdLeader(member.peerAddress, leader.peerAddress);
+  await transferLeadership(keepAliveTime, cluster, leader);
+  return leader.nodeId;
+}
+
 /**
  * @returns the id of the new leader.
  * @throws CLUSTER_NO_LEADER, NODE_NOT_LEADER, and the errors of `transferLeadership`.
@@ -63,6 +94,7 @@ export async function failOver(
   const { nodeId, onlyHere } = request;
   if (!cluster.leads && onlyHere) throw new StrongroomError("NODE_NOT_LEADER");
   if (!cluster.leads) return askLeader(cluster, groups, request);
+  if (request.awayFrom !== "") return moveAway(cluster, request.awayFrom);
   const successor = cluster.members
     .filter((one) => one.alive && one.waits !== true)
     .find((one) => (nodeId === "" ? one.nodeId !== own : one.nodeId === nodeId));

@@ -54,7 +54,7 @@ export class EtcdService {
   }
 
   serversOf(actor: Actor): EtcdServers {
-    const connect = (url: string): Pick<GrpcConnection, keyof GrpcConnection> =>
+    const connect = (url: string): Omit<GrpcConnection, "page"> =>
       new Connection(this, actor, Number(url.at(-1)));
     const endpoints = this.members.map((_, member) => `http://${this.host}:${member}`);
     return { connect: connect as unknown as EtcdServers["connect"], endpoints };

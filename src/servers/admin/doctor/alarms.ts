@@ -48,6 +48,15 @@ function stateProblems({ node: { status }, groups }: Facts): Found {
   ];
 }
 
+function speedProblems({ node: { status } }: Facts): Found {
+  const speed = status.cluster?.speed;
+  if (!speed?.slowness) return [];
+  const command = `strongroom cluster failover --away-from ${status.nodeId}`;
+  const what = `machine ${speed.address} is slow: ${speed.slowness}`;
+  const todo = `move all leadership away with \`${command}\`, and then check its disk and CPU`;
+  return [{ event: "machine-slow", what, todo }];
+}
+
 function spaceProblems({ node: { disk, index, alarmAgesMs }, audit }: Facts): Found {
   return [
     disk.freeBytes < reservesMin * disk.reserveBytes && {
@@ -182,7 +191,7 @@ export function nodeAlarms(facts: Facts): Alarm[] {
     checks.flatMap((check) => check(facts)).flatMap((one) => (one ? [alarmOf(one, area)] : []));
   const checked = [
     ...run("service", stateProblems, corruptionProblems, spaceProblems, searchProblems),
-    ...run("service", jobProblems),
+    ...run("service", speedProblems, jobProblems),
     ...run("encryption", encryptionProblems, keyProblems),
     ...run("backup", ownBackupProblems),
   ];

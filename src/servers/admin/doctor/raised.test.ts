@@ -61,6 +61,7 @@ const causes: Partial<Record<AlarmEvent, Cause>> = {
   "kek-unavailable": incapable,
   "kek-unhealthy": keks((own) => [{ ...own, ...fails }]),
   "kek-wraps-missing": keks((own) => [own, { ...own, id: "test:new" }]),
+  "machine-slow": status({ cluster: { speed: { address: "a:1", slowness: "its disk" } } }),
   "registration-waits": incapable,
   "search-index-discarded": node(({ search }) => ({ search: { ...search, discarded: 1 } })),
   "search-index-suspended": node(({ search }) => ({ search: { ...search, suspended: 1 } })),

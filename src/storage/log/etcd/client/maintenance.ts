@@ -5,6 +5,7 @@
  * configured endpoints, never to an address from the list of members.
  * @module
  */
+import type { Timings } from "../../../../base/ports.ts";
 import { GrpcError, grpcStatus } from "../../../../platform/net/grpc.ts";
 import type { StorageMember, StorageReport } from "../../cluster-log.ts";
 import { decodeAnswer, EtcdChannel, type EtcdServers } from "./channel.ts";
@@ -23,6 +24,7 @@ const timeoutMs = 2000;
 const defragmentTimeoutMs = 120_000;
 /** Defragmentation hardly helps once this fraction of the file is in use. */
 const denseShare = 0.95;
+const metricsBytesMax = 2 << 20;
 
 async function ask<T>(channel: EtcdChannel, path: string, decode: (answer: Buffer) => T) {
   return decodeAnswer(await channel.call(path, new MessageWriter(), timeoutMs), decode);
@@ -52,6 +54,27 @@ export async function atMember<T>(
   } finally {
     channel.close();
   }
+}
+
+/**
+ * Reads from a member's metrics how often it has synced its write-ahead log, and for how long.
+ * https://etcd.io/docs/v3.6/metrics/#disk
+ * @returns null if the member does not report that in time.
+ */
+export async function walSyncsOf(
+  { connect, tls }: EtcdServers,
+  endpoint: string,
+): Promise<Timings | null> {
+  const connection = connect(endpoint, tls ?? {});
+  const page = await connection.page("/metrics", metricsBytesMax, timeoutMs).catch(asResult);
+  connection.close();
+  if (page instanceof GrpcError) return null;
+  const [count, seconds] = ["count", "sum"].map((part) =>
+    Number(
+      new RegExp(`^etcd_disk_wal_fsync_duration_seconds_${part} (.+)\\n`, "m").exec(page)?.[1],
+    ),
+  );
+  return Number.isFinite(count + seconds) ? { count, totalMs: 1000 * seconds } : null;
 }
 
 /** Defragments the members one at a time, skipping those that do not respond. */

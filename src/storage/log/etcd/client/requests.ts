@@ -13,6 +13,7 @@ export const method = {
   roles: "/etcdserverpb.Auth/RoleList",
   alarm: "/etcdserverpb.Maintenance/Alarm",
   status: "/etcdserverpb.Maintenance/Status",
+  moveLeader: "/etcdserverpb.Maintenance/MoveLeader",
   members: "/etcdserverpb.Cluster/MemberList",
   addMember: "/etcdserverpb.Cluster/MemberAdd",
   promoteMember: "/etcdserverpb.Cluster/MemberPromote",

@@ -6,10 +6,10 @@
  * @module
  */
 import { StrongroomError } from "../../../../base/errors.ts";
-import type { Clock, Random } from "../../../../base/ports.ts";
+import type { Clock, Random, Timings } from "../../../../base/ports.ts";
 import { GrpcError } from "../../../../platform/net/grpc.ts";
 import { decodeAnswer, EtcdChannel, type EtcdServers } from "../client/channel.ts";
-import { atMember, statusOf } from "../client/maintenance.ts";
+import { atMember, statusOf, walSyncsOf } from "../client/maintenance.ts";
 import { MessageWriter } from "../client/protobuf.ts";
 import { method, writtenAt } from "../client/requests.ts";
 import { decodeMembers } from "../client/responses.ts";
@@ -28,6 +28,8 @@ const lockKey = Buffer.from("strongroom-member-lock");
 /** A holder sends its change within `sendMsMax`, and etcd gives up on a request after 7 s. */
 const sendMsMax = 6000;
 const lockMs = 15_000;
+/** A leader is moved because it is slow. */
+const moveMsMax = 8000;
 /** A learner that lacks no more Raft entries than this has caught up. */
 const lagMax = 1000;
 
@@ -89,6 +91,11 @@ export class MemberList {
     return status.appliedIndex;
   }
 
+  /** See `walSyncsOf`. */
+  walSyncs(clientUrl: string): Promise<Timings | null> {
+    return walSyncsOf(this.channel.servers, clientUrl);
+  }
+
   /** Takes the next step of a join, if that is a change. @returns the step. */
   advance(joiner: Joiner): Promise<JoinStep> {
     return this.change((members) => nextJoinStep(members, joiner));
@@ -114,6 +121,24 @@ export class MemberList {
       const message = new MessageWriter().wide(1, BigInt(`0x${id}`)).data(2, Buffer.from(peerUrl));
       await this.channel.call(method.updateMember, message, timeoutMs).catch(unreachable);
     }
+  }
+
+  /**
+   * Makes one voter the leader, if another one is. Only the leader accepts this request, and it
+   * refuses writes until its successor has caught up, which normally takes one round trip.
+   * @param fromUrl - Like `toUrl`, the URL for the member's clients.
+   */
+  async moveLeader(fromUrl: string, toUrl: string): Promise<void> {
+    const members = await this.read();
+    const [from, to] = [fromUrl, toUrl].map((url) => members.find((one) => one.clientUrl === url));
+    const { leader } = await statusOf(this.channel).catch(unreachable);
+    if (leader.toString(16) !== from?.id) return;
+    if (to === undefined || to.isLearner)
+      throw new StrongroomError("LOG_UNREACHABLE", `the member at ${toUrl} does not vote`);
+    const message = new MessageWriter().wide(1, BigInt(`0x${to.id}`));
+    const move = (channel: EtcdChannel) => channel.call(method.moveLeader, message, moveMsMax);
+    const result = await atMember(this.channel.servers, fromUrl, move);
+    if (result instanceof GrpcError) unreachable(result);
   }
 
   private async change(decide: (members: ExaminedMember[]) => JoinStep): Promise<JoinStep> {
