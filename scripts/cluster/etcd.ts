@@ -118,6 +118,8 @@ export class EtcdMembers {
       "initial-cluster": all.join(","),
       // See docs/operations/etcd.md. Both etcd 3.4 and 3.6 know the flag by this name.
       "experimental-compaction-batch-limit": "100",
+      "backend-batch-interval": "2s",
+      "backend-batch-limit": "100",
       "log-level": "warn",
     };
     return [etcdProgram, ...Object.entries(flags).flatMap(([name, value]) => [`--${name}`, value])];

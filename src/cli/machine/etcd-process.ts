@@ -87,6 +87,10 @@ export function etcdArguments(host: Host, overrides: EtcdFlags): string[] {
     "max-learners": 2,
     "quota-backend-bytes": quotaBytes,
     "compaction-batch-limit": 100,
+    // etcd's own log makes a write durable, so its database file may be committed less often. The
+    // limit bounds the memory of the uncommitted entries, and the pause for their commit.
+    "backend-batch-interval": "2s",
+    "backend-batch-limit": 100,
     "snapshot-count": Math.ceil(entries / 2),
     "snapshot-catchup-entries": entries,
     "log-level": host.logger.isLevelEnabled("debug") ? "info" : "error",

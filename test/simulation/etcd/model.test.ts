@@ -38,6 +38,8 @@ let store = newStore();
 
 beforeAll(async () => {
   const flags = ["--heartbeat-interval=20", "--election-timeout=200", "--unsafe-no-fsync"];
+  // etcd compares its file with the quota only after a commit.
+  flags.push("--backend-batch-interval=100ms");
   etcd = await EtcdCluster.start({ flags: [...flags, `--quota-backend-bytes=${quotaBytes}`] });
   connection = new GrpcConnection(etcd.endpoints[0]);
 });

@@ -75,6 +75,9 @@ spec:
             - --peer-skip-client-san-verification
             - --quota-backend-bytes=8589934592
             - --compaction-batch-limit=100
+            # Fewer commits of the database file while the cluster is idle. The log is synced as before.
+            - --backend-batch-interval=2s
+            - --backend-batch-limit=100
             # etcd keeps these entries in memory, and each may have 1 MiB.
             - --snapshot-count=500
             - --snapshot-catchup-entries=250
