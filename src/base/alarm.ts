@@ -239,6 +239,13 @@ const rows = {
     remedy:
       "`strongroom erase status` shows the reason; if the store has grown, raise --erase-within",
   },
+  "etcd-leader-not-moved": {
+    severity: "info",
+    area: "service",
+    endedBy: "time",
+    message: "etcd's leader could not be moved to this machine, so writes take a little longer",
+    remedy: "if this happens repeatedly, check the ports between the machines",
+  },
   "etcd-refuses": {
     severity: "warning",
     area: "service",

@@ -59,6 +59,7 @@ import { checkMs, KeyringPublisher } from "./keyring.ts";
 import { LeaderContact } from "./leader-contact.ts";
 import { Leadership } from "./leadership.ts";
 import { type MachineSpeed, watchSpeed } from "./machine-speed.ts";
+import { attractEtcdLeader } from "./machines/etcd-leader.ts";
 import { NodeMachines } from "./machines/machines.ts";
 import { acceptsWrites, peersOf, statusAt } from "./peer-status.ts";
 import { isDeparture } from "./recovery/leave-log.ts";
@@ -193,6 +194,12 @@ export class Membership implements ClusterRole {
       addMemberFileJob(replica);
       const remembering = { everyMs: retryMs, alarm: "member-file-failed" } as const;
       jobs.whileServing("machine-nodes", remembering, () => machines.rememberNodes());
+      const { speed } = this;
+      const deps = { scheduler: node.scheduler, alarm: node.alarm, machine: machines.local };
+      if (speed !== null && node.options.keepLeader !== true)
+        jobs.whileLeading("etcd-leader", {}, (signal) =>
+          attractEtcdLeader({ ...deps, speed }, signal),
+        );
     }
     const checking: JobOptions = { everyMs: 2000, backoff: 5000, alarm: "etcd-refuses" };
     for (const [name, check] of Object.entries(node.cluster?.accessChecks ?? {}))

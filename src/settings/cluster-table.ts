@@ -145,7 +145,7 @@ export const failoverSettings = {
   "keep-leader": {
     kind: "switch",
     default: false,
-    help: "do not hand over leadership to spread the groups' leaders across machines",
+    help: "do not spread the groups' leaders across machines, or move etcd's leader to the group's",
     node: true,
   },
   "failure-timeout": {

@@ -187,9 +187,9 @@ export class NodeMachines implements Machines {
     return reportMachines(file, examined, reached, addresses);
   }
 
-  moveEtcdLeader(from: string, to: string): Promise<void> {
-    const move = () => this.local.members.moveLeader(clientUrlOf(from), clientUrlOf(to));
-    return retry(this.replica.node, moveRetries, move);
+  async moveEtcdLeader(from: string, to: string): Promise<void> {
+    const move = () => this.local.members.moveLeader(clientUrlOf(to), clientUrlOf(from));
+    await retry(this.replica.node, moveRetries, move);
   }
 
   token(): string {

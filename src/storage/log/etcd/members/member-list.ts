@@ -28,7 +28,7 @@ const lockKey = Buffer.from("strongroom-member-lock");
 /** A holder sends its change within `sendMsMax`, and etcd gives up on a request after 7 s. */
 const sendMsMax = 6000;
 const lockMs = 15_000;
-/** A leader is moved because it is slow. */
+/** The leader may be on a slow machine. */
 const moveMsMax = 8000;
 /** A learner that lacks no more Raft entries than this has caught up. */
 const lagMax = 1000;
@@ -124,21 +124,28 @@ export class MemberList {
   }
 
   /**
-   * Makes one voter the leader, if another one is. Only the leader accepts this request, and it
-   * refuses writes until its successor has caught up, which normally takes one round trip.
-   * @param fromUrl - Like `toUrl`, the URL for the member's clients.
+   * Makes a voter the leader. Only the present leader accepts this request, and it refuses writes
+   * until its successor has caught up, which normally takes one round trip.
+   * @param toUrl - The URL for the member's clients.
+   * @param fromUrl - If given, any other leader stays.
+   * @returns false if the leader has stayed.
    */
-  async moveLeader(fromUrl: string, toUrl: string): Promise<void> {
+  async moveLeader(toUrl: string, fromUrl?: string): Promise<boolean> {
+    const { servers } = this.channel;
     const members = await this.read();
-    const [from, to] = [fromUrl, toUrl].map((url) => members.find((one) => one.clientUrl === url));
     const { leader } = await statusOf(this.channel).catch(unreachable);
-    if (leader.toString(16) !== from?.id) return;
-    if (to === undefined || to.isLearner)
+    const leaderUrl = members.find(({ id }) => id === leader.toString(16))?.clientUrl ?? "";
+    if (!servers.endpoints.includes(leaderUrl))
+      throw new StrongroomError("LOG_UNREACHABLE", "etcd has no known leader");
+    if (leaderUrl === toUrl || leaderUrl !== (fromUrl ?? leaderUrl)) return false;
+    const to = members.find(({ clientUrl, isLearner }) => clientUrl === toUrl && !isLearner);
+    if (to === undefined)
       throw new StrongroomError("LOG_UNREACHABLE", `the member at ${toUrl} does not vote`);
     const message = new MessageWriter().wide(1, BigInt(`0x${to.id}`));
     const move = (channel: EtcdChannel) => channel.call(method.moveLeader, message, moveMsMax);
-    const result = await atMember(this.channel.servers, fromUrl, move);
+    const result = await atMember(servers, leaderUrl, move);
     if (result instanceof GrpcError) unreachable(result);
+    return true;
   }
 
   private async change(decide: (members: ExaminedMember[]) => JoinStep): Promise<JoinStep> {

@@ -1,0 +1,52 @@
+/**
+ * Runs on the group's leader, and brings etcd's leader to the same machine, which saves every write
+ * a network round trip. Hazard: etcd refuses writes during a transfer, for up to an election
+ * timeout if the transfer fails. It is therefore attempted only in a calm, complete cluster, never
+ * towards a slow machine, and at most once in ten minutes of a term.
+ *
+ * See docs/decisions/0663-both-leaders.md.
+ * @module
+ */
+import type { Alarm } from "../../base/alarm.ts";
+import { isStrongroomError } from "../../base/errors.ts";
+import type { Scheduler } from "../../base/ports.ts";
+import { abortable } from "../../base/timeout.ts";
+import type { LocalMachine, SpeedReport } from "../../replica/api/machine-api.ts";
+import { voterCount } from "../../storage/log/etcd/members/plan.ts";
+import { steadyMs } from "../spread-leaders.ts";
+import { clientUrlOf } from "./addresses.ts";
+
+const pauseMs = 600_000;
+
+interface AttractionDeps {
+  readonly scheduler: Pick<Scheduler, "delay">;
+  readonly alarm: Alarm;
+  readonly machine: {
+    readonly file: Pick<LocalMachine["file"], "address" | "rollover">;
+    readonly members: Pick<LocalMachine["members"], "examine" | "moveLeader">;
+  };
+  readonly speed: Pick<SpeedReport, "slowness">;
+}
+
+async function isCalm({ machine }: AttractionDeps): Promise<boolean> {
+  const members = await machine.members.examine().catch((error) => {
+    // `health` reports that etcd has no majority.
+    if (!isStrongroomError(error, "LOG_UNREACHABLE")) throw error;
+    return [];
+  });
+  const areCurrent = members.every(({ isLearner, hasCaughtUp }) => hasCaughtUp && !isLearner);
+  return members.length === voterCount && areCurrent && machine.file.rollover === undefined;
+}
+
+/** One run of the job. */
+export async function attractEtcdLeader(deps: AttractionDeps, signal: AbortSignal): Promise<void> {
+  const { scheduler, alarm, machine, speed } = deps;
+  await scheduler.delay(steadyMs, signal);
+  if (!(await abortable(isCalm(deps), signal)) || speed.slowness !== null) return;
+  const moving = machine.members.moveLeader(clientUrlOf(machine.file.address)).catch((error) => {
+    if (!isStrongroomError(error, "LOG_UNREACHABLE")) throw error;
+    alarm("etcd-leader-not-moved", error.message);
+    return true;
+  });
+  if (await abortable(moving, signal)) await scheduler.delay(pauseMs, signal);
+}
