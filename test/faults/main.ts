@@ -19,8 +19,8 @@ import { Faults } from "./faults.ts";
 import { checkHealing, checkOutage } from "./healing.ts";
 import { checkLastingFault } from "./lasting.ts";
 import { MachineCluster } from "./machines.ts";
-import { MixedClients } from "./mixed.ts";
 import { checkMessages } from "./messages.ts";
+import { MixedClients } from "./mixed.ts";
 import { Network, program } from "./network.ts";
 import {
   durationMs,

@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { inStep, leaderOf } from "../../cluster/testing/nodes.ts";
 import { chooser } from "../../platform/testing/chooser.ts";
 import { sized } from "../../platform/testing/sized.ts";
-import { pause, until } from "../../platform/testing/wait.ts";
+import { pause } from "../../platform/testing/wait.ts";
 import type { Connection } from "../redis/connection/connection.ts";
 import { catchUpMsMax } from "../redis/connection/shared-watches.ts";
 import { FakeTransport } from "../redis/testing/fake.ts";

@@ -115,12 +115,12 @@ function openStream(
   return near;
 }
 
-/** Implements `ClusterAccess.relay` in memory. @param serverOf - Finds the leader's server. */
+/** Implements `ClusterServices.relay` in memory. @param serverOf - Finds the leader's server. */
 function relayInMemory(
   view: ClusterView,
   frames: Frames,
   serverOf: (leader: Member) => RedisServer,
-): ClusterAccess["relay"] {
+): ClusterServices["relay"] {
   const relays = new Set<OutgoingRelay>();
   const network: RelayNetwork = {
     view,

@@ -63,6 +63,5 @@ export function applyGroupSettings({ users, settings, cluster }: ServerContext):
 /** Waits briefly until the followers also enforce a change to users or parameters. */
 export async function awaitFollowers({ cluster, engine }: ServerContext): Promise<void> {
   const count = countFollowers(cluster);
-  if (count > 0)
-    await cluster?.applied(engine.appliedIndex, count, followersMsMax, () => false);
+  if (count > 0) await cluster?.applied(engine.appliedIndex, count, followersMsMax, () => false);
 }
