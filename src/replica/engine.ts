@@ -53,6 +53,7 @@ import type { Activity, CommandIdentity } from "./api/activity.ts";
 import type { NodeStatus } from "./api/api.ts";
 import type { DiskWait } from "./api/disk-wait.ts";
 import type {
+  BarrierClient,
   Client,
   Engine,
   EngineObserver,
@@ -393,7 +394,7 @@ export class GroupEngine implements Engine {
     return this.backpressure.deferIfOn(resume, ignoresHolds);
   }
 
-  mayRead(client: Client): boolean {
+  mayRead(client: BarrierClient): boolean {
     const { log } = this.deps;
     if (log.mayRead) return true;
     log.barrier().then(

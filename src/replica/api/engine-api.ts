@@ -575,7 +575,7 @@ export interface CommandEngine {
    * True if reads may run now (always, on the embedded log). False if they need a barrier: the
    * engine then calls `client.readReady()` once after the barrier.
    */
-  mayRead(client: Client): boolean;
+  mayRead(client: BarrierClient): boolean;
 
   /**
    * EXEC. If any command is a write, they all go into the log as one unit; otherwise they run
@@ -701,5 +701,7 @@ interface EngineControl {
 }
 
 export type Engine = CommandEngine & EngineControl;
+
+export type BarrierClient = Pick<Client, "readReady" | "readRefused" | "abandon">;
 
 export type Requester = Pick<Client, "userName">;

@@ -163,6 +163,18 @@ test("messages: a leader that cannot confirm its role acknowledges none", async 
   expect(subscriber.pushes).toEqual([]);
 });
 
+test.each([0, 1])("messages: nor does it answer the PING of a subscriber at %i", async (node) => {
+  const group = await ServerGroup.open();
+  const subscriber = await group.clientWith(node, "subscribe news");
+  const { log } = replicaOf(group.nodes[0]);
+  vi.spyOn(log, "mayRead", "get").mockReturnValue(false);
+  const barrier = vi.spyOn(log, "barrier").mockRejectedValue(new Error("no quorum"));
+  const reply = subscriber.call("ping");
+  expect(await Promise.race([reply, pause(2000)])).toBeUndefined();
+  barrier.mockResolvedValue();
+  expect(await reply).toBe("pong ");
+});
+
 test.each(["set a 1; publish news 1; set b 1", "multi; set a 1; publish news 1; set b 1; exec"])(
   "messages: they take effect with their writes, even if the client has left: %s",
   async (commands) => {

@@ -13,7 +13,7 @@
  *
  * 1. A term follows another only if it began at the entry at which the other ended.
  * 2. Whenever the feed starts anew, it disconnects all subscribers, because they may lack messages.
- * 3. A client that waits in `catchUp` resumes after every message that the leader had at the time,
+ * 3. A client that waits in `catchUp` resumes after every message that was published until then,
  *    or when `isReceiving` is false.
  * @module
  */
@@ -91,8 +91,10 @@ export class MessageFeed {
   /** See `GroupMessaging.catchUp`. */
   catchUp(client: MessageWaiter): boolean {
     const { state } = this;
-    if (state.kind === "leading" || this.deps.view.isCutOff || this.isClosed) return true;
-    this.waiting.set(client, ++this.lastMarker);
+    if (this.deps.view.isCutOff || this.isClosed) return true;
+    this.lastMarker++;
+    if (state.kind === "leading" && this.confirm(state.own)) return true;
+    this.waiting.set(client, this.lastMarker);
     if (state.kind === "reading") this.sendMarker(state);
     this.start();
     return false;
@@ -101,6 +103,14 @@ export class MessageFeed {
   /** Called when this node has a new subscriber. */
   start(): void {
     if (this.state.kind === "idle") this.seek(0);
+  }
+
+  /** @returns false if the clients that are waiting now must wait for the leader's confirmation. */
+  private confirm(own: TermStream): boolean {
+    const marker = this.lastMarker;
+    return own.confirm(() => {
+      if (this.isLeading(own)) this.release(marker);
+    });
   }
 
   private sendMarker({ stream }: Reading): void {
@@ -196,8 +206,8 @@ export class MessageFeed {
     if (earlier === null) closeSubscribers(this.deps.server, "messages may have been missed");
     else Inbox.deliverAll(this.deps.server.pubsub, earlier);
     this.enter({ kind: "leading", own });
-    if (own.isOpen) this.release();
-    else this.checkOwn(own);
+    if (this.waiting.size > 0 && this.confirm(own)) this.release();
+    this.checkOwn(own);
   }
 
   /** After a failure, the next check asks again. The membership reports unreachable nodes. */

@@ -21,10 +21,11 @@ export const beginningMs = 5000;
 const congestedBytes = 4 << 20;
 /** They no longer wait for a follower that has accepted nothing for this long. */
 const stallMsMax = 1000;
+const confirmationRetryMs = 100;
 /** The limit on a queue, unless the node has so little memory that a lower one applies. */
 const queuedBytesMax = 256 << 20;
 
-type Server = Pick<ServerContext, "host" | "engine">;
+type Server = Pick<ServerContext, "host" | "engine" | "cluster">;
 
 /** Frames that have not been sent. */
 class Backlog {
@@ -64,7 +65,9 @@ class Reader extends Backlog implements StreamEvents {
 
   message(marker: Buffer): void {
     this.stream.consumed(marker.length);
-    this.owner.answer(this, frameOf(feedTypes.marker, numberIn(marker)));
+    const echo = frameOf(feedTypes.marker, numberIn(marker));
+    const answer = (): void => this.owner.answer(this, echo);
+    if (this.owner.confirm(answer)) answer();
   }
 
   writable(): void {
@@ -172,6 +175,21 @@ export class TermStream {
     if (isContinued) reader.add(this.beginning?.frames ?? []);
     this.readers.add(reader);
     reader.send(this.nowMs);
+  }
+
+  /**
+   * Checks, like a read, that no later term has published anything.
+   * @param later - If this returns false, it is called once the check has succeeded, if ever.
+   */
+  confirm(later: () => void): boolean {
+    const { engine, host, cluster } = this.server;
+    const again = (): void => {
+      if (!this.isOpen) return;
+      if (cluster?.view.isCutOff === true) this.dropAll("the leader is cut off");
+      else if (this.confirm(later)) later();
+    };
+    const readRefused = (): void => void host.later(confirmationRetryMs, again);
+    return this.isOpen && engine.mayRead({ readReady: later, readRefused });
   }
 
   /** Continues to send to a reader, after queueing a marker behind all messages so far. */
