@@ -4,7 +4,7 @@
 // messages arrive with delays, so that either end of a relay can be ahead of the other.
 // @module-tag virtual-time
 // @module-tag slow
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { inStep, leaderOf } from "../../cluster/testing/nodes.ts";
 import { chooser } from "../../platform/testing/chooser.ts";
 import { sized } from "../../platform/testing/sized.ts";
@@ -241,4 +241,13 @@ test.each([
   await group.handOver(1);
   await group.session(0)(change);
   expect(await client(exec)).toBe(reply);
+});
+
+test("moving watches: a follower refuses WATCH inside MULTI", async () => {
+  const group = await Group.open();
+  // A follower fails every check of its leadership at once, so the command would repeat forever.
+  vi.spyOn(group.servers[1].engine, "mayRead").mockReturnValue(false);
+  expect(await group.session(1)("multi; watch k; set result 1; exec")).toBe(
+    "+OK -ERR WATCH inside MULTI is not allowed +QUEUED *1 +OK",
+  );
 });

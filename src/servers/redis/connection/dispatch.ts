@@ -542,8 +542,9 @@ export class Dispatcher {
   private performServer(entry: TableEntry, args: Args): void {
     const { client } = this;
     const { messages } = this.server;
-    // On a deposed leader, WATCH would take earlier writes of its successor for changes.
-    const reads = isReadingExec(entry, client.session) || entry.name === "watch";
+    // On a deposed leader, a valid WATCH would take earlier writes of its successor for changes.
+    const watches = entry.name === "watch" && client.session.transaction === null;
+    const reads = watches || isReadingExec(entry, client.session);
     const isWatched = entry.name === "exec" && client.session.watches.length > 0;
     const begins = entry.name === "multi" && client.session.transaction === null;
     const waits = isWatched || (this.relay?.inFlight === true && !begins);
