@@ -92,6 +92,18 @@ test("messages: a subscription has those from its confirmation to its end", asyn
   expect([early.pushes, late.pushes]).toEqual([["1", "2"], ["2"]]);
 });
 
+test("messages: they do not overtake a relayed reply with an older value", async () => {
+  const group = await ServerGroup.open();
+  const client = await group.clientWith(1, "hello 3; subscribe news; set k old");
+  const seen: unknown[] = [];
+  client.onMessage = (message) => queueMicrotask(() => seen.push(message));
+  const commands = ["publish news first", "set x 1", "get k", "set k new", "publish news changed"];
+  const replies = client.sendAll(commands.map((command) => command.split(" ")));
+  await replies[2].then((value) => seen.push(value));
+  await client.call("ping");
+  expect(seen).toEqual(["first", "old", "changed"]);
+});
+
 test("messages: a READONLY client finds the write, unless its node lags for long", async () => {
   const group = await ServerGroup.open();
   const writer = group.connect(0);

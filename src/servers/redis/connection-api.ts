@@ -105,6 +105,7 @@ export type CommandEffect = "read" | "log entry" | "write";
 
 /** The part of a connection that the server needs to resume it. */
 export interface ParkedConnection {
+  readonly relayed: boolean;
   readonly id: number;
   /** Called at the end of the tick. Resumes if the awaited event has occurred. */
   turn(): void;

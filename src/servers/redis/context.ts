@@ -546,6 +546,8 @@ export interface ServerContext {
   readonly messages: GroupMessaging | null;
   /** True once any client has sent READONLY. */
   hasLocalReaders: boolean;
+  /** Sends the waiting replies of other nodes' clients now. */
+  flushRelayed(): void;
   readonly masterNames: MasterNames;
   readonly monitors: Set<ClientConnection | MonitorFeed>;
   readonly pause: PauseState;

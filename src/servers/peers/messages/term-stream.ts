@@ -25,7 +25,7 @@ const confirmationRetryMs = 100;
 /** The limit on a queue, unless the node has so little memory that a lower one applies. */
 const queuedBytesMax = 256 << 20;
 
-type Server = Pick<ServerContext, "host" | "engine" | "cluster">;
+type Server = Pick<ServerContext, "host" | "engine" | "cluster" | "flushRelayed">;
 
 /** Frames that have not been sent. */
 class Backlog {
@@ -142,6 +142,9 @@ export class TermStream {
 
   private readonly flush = (): void => {
     if (this.writer.bytes === 0) return;
+    // A reply with an old value must not follow the message that announces the new one. A term may
+    // end inside an entry, where no reply can be sent.
+    if (this.isOpen && this.hasReaders) this.server.flushRelayed();
     if (this.writer.bytes > congestedBytes) this.onRoom();
     const batches = this.writer.take();
     for (const batch of batches) setHead(batch, feedTypes.batch, this.server.engine.appliedIndex);

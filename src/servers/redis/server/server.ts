@@ -380,6 +380,11 @@ export class RedisServer implements ConnectionServer {
     for (const connection of delayed) connection.flush();
   };
 
+  flushRelayed(): void {
+    for (const connection of this.toFlush) if (connection.relayed) connection.flush();
+    for (const connection of this.delayed) if (connection.relayed) connection.flush();
+  }
+
   /** Closes the connections whose output is waiting for the end of the tick. */
   discardOutput(): void {
     for (const connection of this.toFlush.splice(0)) connection.abandon();
