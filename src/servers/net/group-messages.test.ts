@@ -104,6 +104,15 @@ test("messages: they do not overtake a relayed reply with an older value", async
   expect(seen).toEqual(["first", "old", "changed"]);
 });
 
+test.each(["reset", "quit"])("messages: the earlier ones precede the reply to %s", async (end) => {
+  const group = await ServerGroup.open();
+  const subscriber = await group.clientWith(1, "subscribe news");
+  group.links.delayMs = () => 50;
+  await group.connect(0).call("publish news 1");
+  expect(await subscriber.call(end)).toMatch(/RESET|OK/);
+  expect(subscriber.pushes).toEqual(["1"]);
+});
+
 test("messages: a READONLY client finds the write, unless its node lags for long", async () => {
   const group = await ServerGroup.open();
   const writer = group.connect(0);

@@ -8,7 +8,7 @@ import { type Session, switchChannel, type TableEntry } from "../context.ts";
 import { subscriptions } from "./session.ts";
 
 const joining = new Set(["subscribe", "psubscribe", "ssubscribe"]);
-const leaving = new Set(["unsubscribe", "punsubscribe", "sunsubscribe"]);
+const leaving = new Set(["unsubscribe", "punsubscribe", "sunsubscribe", "reset", "quit"]);
 
 /** True for PUBLISH and SPUBLISH, which change neither the data nor the session. */
 export const isPublish = ({ name }: TableEntry): boolean =>
