@@ -238,3 +238,15 @@ test("messages: a follower that accepts nothing delays them for only a second", 
   expect(tookMs).toBeLessThan(1300);
   expect(reply).toBe("closed");
 });
+
+test("messages: a flood that cannot wait disconnects only its own receivers", async () => {
+  const group = await ServerGroup.open();
+  Object.assign(group.servers[0].engine.memoryLimits, { temporaryMax: 8 << 20 });
+  const commands = ["subscribe news", "subscribe other", "psubscribe o*"];
+  const subscribers = await Promise.all(commands.map((command) => group.clientWith(1, command)));
+  group.links.delayMs = () => 20;
+  const script = "eval redis.call('publish','other',string.rep('x',100000)) 0";
+  await group.connect(0).call(`${Array(200).fill(script).join("; ")}; publish news last`);
+  const replies = await Promise.all(subscribers.map((one) => one.call("ping")));
+  expect([replies, subscribers[0].pushes]).toEqual([["pong ", "closed", "closed"], ["last"]]);
+});

@@ -398,7 +398,12 @@ export interface PubSub {
     isMeant?: (client: ClientConnection) => boolean,
   ): number;
   /** Like `publish`, for either kind of channel. */
-  deliver(kind: MessageKind, channel: string, message: Buffer): number;
+  deliver(
+    kind: MessageKind,
+    channel: string,
+    message: Buffer,
+    isMeant?: (client: ClientConnection) => boolean,
+  ): number;
   /** True if there are no subscribers. */
   readonly isEmpty: boolean;
   /**

@@ -204,7 +204,7 @@ export class MessageFeed {
   private lead(own: TermStream, after: number): void {
     const earlier = after === 0 ? null : own.fromBeginning();
     if (earlier === null) closeSubscribers(this.deps.server, "messages may have been missed");
-    else Inbox.deliverAll(this.deps.server.pubsub, earlier);
+    else Inbox.deliverAll(this.deps.server, earlier);
     this.enter({ kind: "leading", own });
     if (this.waiting.size > 0 && this.confirm(own)) this.release();
     this.checkOwn(own);

@@ -8,7 +8,7 @@
  * @module
  */
 import type { StrongroomError } from "../../../base/errors.ts";
-import type { PubSub, ServerContext } from "../../redis/context.ts";
+import type { ServerContext } from "../../redis/context.ts";
 import type { PeerStream, StreamEvents } from "../stream.ts";
 import { checkFrame, deliverMessage, feedTypes, headBytes, numberIn } from "./format.ts";
 
@@ -42,9 +42,9 @@ export class Inbox implements StreamEvents {
   }
 
   /** Delivers the batches among these frames at once. */
-  static deliverAll(pubsub: PubSub, frames: readonly Buffer[]): void {
+  static deliverAll(server: ServerContext, frames: readonly Buffer[]): void {
     for (const frame of frames)
-      for (let at = headBytes; at < frame.length; ) at = deliverMessage(pubsub, frame, at);
+      for (let at = headBytes; at < frame.length; ) at = deliverMessage(server, frame, at);
   }
 
   message(bytes: Buffer): void {
@@ -65,7 +65,7 @@ export class Inbox implements StreamEvents {
         return;
       }
       while (this.at < frame.length && !pubsub.isTurnLong)
-        this.at = deliverMessage(pubsub, frame, this.at);
+        this.at = deliverMessage(this.server, frame, this.at);
       if (this.at < frame.length) {
         void engine.nextTurn().then(this.deliver);
         return;

@@ -3,9 +3,10 @@
  * while no follower reads, except at the beginning of the term, which is kept for the followers
  * that are still finishing the previous one. `group-messages.ts` describes the whole design.
  *
- * A follower receives every message from its first one on, or its stream is closed. Hazard: a slow
+ * A follower learns of every message from its first one on, or its stream is closed. Hazard: a slow
  * follower must neither fill this node's memory nor stop the publishers. They wait for it only
- * while it makes progress, and it is dropped when it is too far behind.
+ * while it makes progress, and writes that were already accepted cannot wait at all. A full queue
+ * therefore omits the messages of busy channels, and the follower disconnects their subscribers.
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
@@ -13,7 +14,7 @@ import type { Term } from "../../../replica/api/peer-api.ts";
 import type { MessageKind } from "../../redis/cluster-api.ts";
 import type { ServerContext } from "../../redis/context.ts";
 import type { PeerStream, StreamEvents } from "../stream.ts";
-import { BatchWriter, feedTypes, frameOf, numberIn, setHead } from "./format.ts";
+import { BatchWriter, feedTypes, frameOf, numberIn, setHead, thinOut } from "./format.ts";
 
 /** How long the messages are kept from the beginning of a term. */
 export const beginningMs = 5000;
@@ -24,6 +25,8 @@ const stallMsMax = 1000;
 const confirmationRetryMs = 100;
 /** The limit on a queue, unless the node has so little memory that a lower one applies. */
 const queuedBytesMax = 256 << 20;
+/** If a full queue grows by this much, although busy channels are omitted, its stream is closed. */
+const overflowBytesMax = 4 << 20;
 
 type Server = Pick<ServerContext, "host" | "engine" | "cluster" | "flushRelayed">;
 
@@ -43,6 +46,8 @@ class Backlog {
 class Reader extends Backlog implements StreamEvents {
   /** When the follower last accepted a frame, on the monotonic clock. */
   progressMs = 0;
+  /** What has been added since the queue became full, or null if it has room. */
+  overflow: { bytes: number; readonly channels: Map<string, number> } | null = null;
   readonly stream: PeerStream;
   private readonly owner: TermStream;
 
@@ -50,6 +55,20 @@ class Reader extends Backlog implements StreamEvents {
     super();
     this.owner = owner;
     this.stream = stream;
+  }
+
+  /** The queue may exceed its limit once, so that a message of any size can pass. */
+  addUpTo(bytesMax: number, frame: Buffer): void {
+    const { bytes } = this;
+    if (frame[0] !== feedTypes.batch) this.add([frame]);
+    else if (bytes <= bytesMax) {
+      this.overflow = null;
+      this.add([frame]);
+    } else {
+      this.overflow ??= { bytes: 0, channels: new Map() };
+      this.add(thinOut(frame, this.overflow.channels));
+      this.overflow.bytes += this.bytes - bytes;
+    }
   }
 
   send(nowMs: number): void {
@@ -134,7 +153,7 @@ export class TermStream {
   /** The message is sent at the end of the tick, when its entry has been applied completely. */
   add(kind: MessageKind, channel: string, message: Buffer): void {
     const { writer } = this;
-    if (writer.bytes > this.bytesMax) this.dropAll("too many messages were published at once");
+    if (writer.bytes > 4 * this.bytesMax) this.dropAll("too many messages were published at once");
     if (this.readers.size === 0 && this.beginning === null) return;
     if (writer.bytes === 0) this.server.host.tick(this.flush);
     writer.add(kind, channel, message);
@@ -151,17 +170,15 @@ export class TermStream {
     this.append(batches);
   };
 
-  /** A queue may exceed its limit once, so that a message of any size can pass. */
   private append(frames: readonly Buffer[]): void {
     const { bytesMax, nowMs } = this;
     if (this.beginning !== null && this.beginning.bytes > bytesMax / 4) this.beginning = null;
     this.beginning?.add(frames);
-    for (const reader of this.readers)
-      if (reader.bytes > bytesMax) this.drop(reader, "this node was too slow to receive messages");
-      else {
-        reader.add(frames);
-        reader.send(nowMs);
-      }
+    for (const reader of this.readers) {
+      for (const frame of frames) reader.addUpTo(bytesMax, frame);
+      if ((reader.overflow?.bytes ?? 0) <= overflowBytesMax) reader.send(nowMs);
+      else this.drop(reader, "this node was too slow to receive messages");
+    }
   }
 
   /** All frames so far, for this node's own subscribers. Null if they are no longer kept. */

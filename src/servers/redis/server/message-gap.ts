@@ -3,9 +3,16 @@
  * misses messages only if its connection closes, so libraries reload their state only then.
  * @module
  */
+
+import type { MessageKind } from "../cluster-api.ts";
 import { isSentinelListener } from "../connection/message-commands.ts";
 import { subscriptions } from "../connection/session.ts";
-import type { ServerContext, Session } from "../context.ts";
+import {
+  type ClientConnection,
+  type ServerContext,
+  type Session,
+  switchChannel,
+} from "../context.ts";
 import { invalidationChannel } from "../tracking.ts";
 
 /** False if the connection has subscribed only to what this node publishes itself. */
@@ -15,11 +22,31 @@ function readsGroupMessages(session: Session): boolean {
 }
 
 /** Each subscriber still receives its earlier messages, but no later one. */
-export function closeSubscribers({ clients, pubsub, host }: ServerContext, reason: string): void {
-  for (const client of [...clients.values()]) {
+export function closeSubscribers(
+  server: ServerContext,
+  reason: string,
+  clients: readonly ClientConnection[] = [...server.clients.values()],
+): void {
+  for (const client of clients) {
     if (!readsGroupMessages(client.session)) continue;
-    host.disconnected(client.address, `${reason}; the subscriber must reconnect`);
-    pubsub.dropAll(client);
+    server.host.disconnected(client.address, `${reason}; the subscriber must reconnect`);
+    server.pubsub.dropAll(client);
     client.closeAfterReplies();
   }
+}
+
+/** Disconnects only those who would have received a message on this channel. */
+export function closeReceivers(server: ServerContext, kind: MessageKind, channel: string): void {
+  const receivers: ClientConnection[] = [];
+  const note = (client: ClientConnection): false => {
+    receivers.push(client);
+    return false;
+  };
+  // A client's message on this channel reaches nobody.
+  if (channel !== switchChannel) server.pubsub.deliver(kind, channel, Buffer.alloc(0), note);
+  closeSubscribers(
+    server,
+    "messages were published faster than this node received them",
+    receivers,
+  );
 }

@@ -184,9 +184,9 @@ export class PubSubChannels implements PubSub {
     return this.longNames + added.length <= longNamesMax;
   }
 
-  deliver(kind: MessageKind, channel: string, message: Buffer): number {
-    if (kind === "channels") return this.publish(channel, message);
-    return this.sendOn(kind, "smessage", channel, message);
+  deliver(kind: MessageKind, channel: string, message: Buffer, isMeant?: Audience): number {
+    if (kind === "channels") return this.publish(channel, message, isMeant);
+    return this.sendOn(kind, "smessage", channel, message, isMeant);
   }
 
   private sendOn(
