@@ -1,7 +1,7 @@
 /**
  * Relays one client's commands to the group's leader, and the leader's replies to the client. A
  * follower relays commands rather than connections. It runs those that concern the connection
- * itself, so that idle clients and subscribers stay connected when the leader changes.
+ * itself, so that idle clients stay connected when the leader changes.
  *
  * ```
  * client ──► Dispatcher ──► ClientRelay ──► peers/relay/outgoing.ts           on the follower
