@@ -122,3 +122,18 @@ test("clean stop: a log that does not respond delays it by two seconds", async (
   server.connect().send("incr a");
   expect(await stop(server, () => {})).toBe(2000);
 });
+
+test.each([
+  [0, 2000],
+  [1500, 3500],
+  [60_000, 5000],
+])("clean stop: a relayed pipeline that moves for %i ms gets %i ms", async (movingMs, limitMs) => {
+  const pair = new RelayPair();
+  pair.follower.connect().send("get a");
+  await pair.settle();
+  const [{ totals }] = pair.leader.redis.copies;
+  const tookMs = await stop(pair.leader, (ms) => {
+    if (ms < movingMs) totals.outputBytes += 1000;
+  });
+  expect(tookMs).toBe(limitMs);
+});

@@ -10,11 +10,26 @@ import type { RedisServer } from "./server.ts";
 
 /** The deadline applies to clients that do not read, and to a log that does not respond. */
 const closeWait = { pollMs: 10, deadlineMs: 2000 } as const;
+/** For this long, the deadline starts again whenever a client of another node makes progress. */
+const extensionMs = 3000;
 
-/** Resolves when all connections have closed, or after 2 s. A leader must hand over first. */
+/**
+ * Resolves when all connections have closed, or after 2 s. Other nodes' clients cannot see that
+ * this node is stopping, so their pipelines get up to 5 s. A leader must hand over first.
+ */
 export async function finishClients(server: RedisServer, ports: RetryPorts): Promise<void> {
   server.isStopping = true;
-  await waitUntil(ports, closeWait, () => {
+  const { clock } = server.host;
+  const endMs = clock.monotonicMs() + extensionMs;
+  let relayedBytes = 0;
+  const progress = (): number => {
+    if (clock.monotonicMs() > endMs) return relayedBytes;
+    relayedBytes = 0;
+    for (const { totals, transport } of server.copies)
+      relayedBytes += totals.inputBytes + totals.outputBytes - transport.unsentBytes;
+    return relayedBytes;
+  };
+  await waitUntil(ports, { ...closeWait, progress }, () => {
     server.refreshClock();
     const clients = [...server.clients.values()];
     // Subscribers and replicas stay for the effects of the other clients' last commands.
