@@ -32,7 +32,9 @@ test("subscribers: each node answers for the group, until the other one leaves",
   for (const server of servers) {
     const asking = server.connect();
     expect(asking.call("pubsub numsub c", "pubsub shardnumsub c")).toBe(counted(2) + counted(1));
-    expect(asking.call("publish c m", "spublish c m", "pubsub numpat")).toBe(":5\r\n:1\r\n:2\r\n");
+    asking.send("publish c m", "spublish c m", "pubsub numpat");
+    await pair.settle();
+    expect(asking.transport.sent()).toBe(":5\r\n:1\r\n:2\r\n");
     expect(asking.call("pubsub channels x*")).toContain(long);
     expect(asking.call("pubsub shardchannels")).toBe("*1\r\n$1\r\nc\r\n");
   }
