@@ -149,6 +149,8 @@ else if (values.only === "scale")
   await (await import("./scale.ts")).run(Number(values.seconds ?? 10));
 else if (values.only === "backup")
   await (await import("./backup.ts")).run(Number(values.megabytes), Number(values.rounds));
+else if (values.only === "standby")
+  await (await import("./standby.ts")).run(Number(values.keys[0]), Number(values.seconds ?? 600));
 else if (values.only === "big-keys")
   await (await import("./big-keys.ts")).run(options.rounds, values.load);
 else if (values.only === "queues")

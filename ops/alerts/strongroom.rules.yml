@@ -167,6 +167,14 @@ groups:
         annotations:
           summary: 'Data that was deleted longer ago than --erase-within may still be in a file'
           description: 'Remove the cause that `strongroom erase status` shows. See docs/operations/erasure.md'
+      - alert: StrongroomStandbyBehind
+        expr: 'strongroom_standby_lag_seconds > 60'
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The standby {{ $labels.instance }} is more than a minute behind'
+          description: 'Read its log, and check the primary and its backup. See docs/operations/second-site.md'
       - alert: StrongroomBackupBehind
         expr: 'strongroom_backup_lag_seconds > 30'
         for: 1m

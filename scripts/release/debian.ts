@@ -14,6 +14,7 @@ const maintainer = "The Strongroom maintainers <maintainers@strongroom.example>"
 const files = [
   ["strongroom", "usr/bin/strongroom", 0o755],
   ["strongroom-task", "usr/sbin/strongroom-task", 0o755],
+  ["strongroom-standby.service", "lib/systemd/system/strongroom-standby.service", 0o644],
   ["strongroom.service", "lib/systemd/system/strongroom.service", 0o644],
   ["strongroom.conf", "etc/strongroom/strongroom.conf", 0o644],
   ["copyright", "usr/share/doc/strongroom/copyright", 0o644],

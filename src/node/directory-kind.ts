@@ -9,7 +9,7 @@
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk } from "../base/ports.ts";
 import { firstGeneration, type KeyringFileDocument } from "../control/document.ts";
-import { folders, holdsData, keyringGroup } from "../replica/api/data-directory.ts";
+import { folders, holdsData, isStandby, keyringGroup } from "../replica/api/data-directory.ts";
 import { manifestName } from "../storage/log/segments/format.ts";
 
 /** A conversion creates the manifest last, and deletes it first. */
@@ -32,8 +32,9 @@ export function refuseOwnLog(disk: Disk, dataDir: string): void {
     throw new StrongroomError("DATA_DIR_OF_SINGLE_NODE", dataDir);
 }
 
-/** @throws RESTORE_UNFINISHED. */
+/** @throws RESTORE_UNFINISHED, STANDBY_NOT_PROMOTED. */
 export function refuseUnfinished(disk: Disk, dataDir: string): void {
+  if (isStandby(disk, dataDir)) throw new StrongroomError("STANDBY_NOT_PROMOTED", dataDir);
   if (disk.status(`${dataDir}/${folders.restoring}`) !== null)
     throw new StrongroomError("RESTORE_UNFINISHED", dataDir);
 }

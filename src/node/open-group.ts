@@ -91,7 +91,7 @@ async function buildGroup(node: NodeContext, at: GroupPlace, closers: Close[]) {
  * Runs before the store is opened, because its format may be unknown. @throws
  * FEATURE_LEVEL_UNSUPPORTED.
  */
-function requireLevel({ levelMin, levelMax }: Build, level: number): void {
+export function requireLevel({ levelMin, levelMax }: Build, level: number): void {
   if (level >= levelMin && level <= levelMax) return;
   const detail = `the level is ${level}, and this version supports ${levelMin} to ${levelMax}`;
   throw new StrongroomError("FEATURE_LEVEL_UNSUPPORTED", detail);

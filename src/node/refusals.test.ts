@@ -78,7 +78,7 @@ test("refused: a directory of the other kind, or of an unfinished restore", asyn
   const cluster = new TestCluster();
   cluster.disks.set("a", single);
   await expect(cluster.open("a")).rejects.toThrow("DATA_DIR_OF_SINGLE_NODE");
-  single.replaceFile(`/data/${folders.restoring}`, Buffer.alloc(1));
+  single.replaceFile(`/data/${folders.restoring}`, Buffer.alloc(0));
   await expect(openSingle({}, {}, single)).rejects.toThrow("RESTORE_UNFINISHED");
 });
 

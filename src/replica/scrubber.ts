@@ -105,6 +105,7 @@ export async function scrubKeyringFile({ keeper, alarm }: NodeContext): Promise<
 export class Scrubber {
   private readonly parts: ScrubberParts;
   private readonly passJob: Job;
+  private readonly findingsJob: Job;
   private readonly intervalMs: number;
   /** On the monotonic clock, because the wall clock may be years ahead at the start. */
   private readonly firstPassAtMs: number;
@@ -128,7 +129,15 @@ export class Scrubber {
     this.passJob = jobs.whileServing("scrub", { isDue, alarm }, (signal) => this.pass(signal));
     const hasWork = (): boolean => store.suspects.size > 0 || this.dueFindings.length > 0;
     const checking = { isDue: hasWork, alarm, everyMs: 1000 } as const;
-    jobs.whileServing("scrub-findings", checking, (signal) => this.examine(signal));
+    this.findingsJob = jobs.whileServing("scrub-findings", checking, (signal) =>
+      this.examine(signal),
+    );
+  }
+
+  /** Starts the work that is due, for a replica that does not run its other jobs. */
+  tick(): void {
+    this.passJob.tick();
+    this.findingsJob.tick();
   }
 
   /** The confirmed corruption in the current segments, as STORE_DAMAGED or STORE_FORGED. */

@@ -19,6 +19,7 @@ import { type Procedure, procedures } from "./procedures/index.ts";
 import { joinNode } from "./procedures/machines.ts";
 import { replaceLiveMachine } from "./procedures/own-etcd.ts";
 import { Site } from "./site.ts";
+import { Standby } from "./standby.ts";
 import { Writer } from "./writer.ts";
 
 const passMsPerKey = 0.06;
@@ -67,6 +68,7 @@ export class Walk {
   /** The steps that have begun. */
   readonly steps: Step[] = [];
   private readonly cluster = new Cluster(this.site);
+  private readonly standby = new Standby(this.cluster);
   private readonly writer: Writer;
   private readonly intruders = new Intruders({
     authority: this.cluster.authority,
@@ -103,6 +105,7 @@ export class Walk {
       await (isQuiet ? procedure(operator) : intruders.revokeDuring(procedure(operator)));
       await cluster.start();
       await checkCluster(operator);
+      await this.standby.check();
       intruders.formerPasswords = cluster.passwords.slice(1);
       if (isFirst) await intruders.start();
     });
@@ -110,7 +113,10 @@ export class Walk {
 
   /** An empty node must be able to join, a drill must pass, and all nodes must have equal data. */
   finish(): Promise<void> {
-    return this.perform("final checks", "follower", conclude);
+    return this.perform("final checks", "follower", async (operator) => {
+      await conclude(operator);
+      await this.standby.promote(operator);
+    });
   }
 
   private async perform(title: string, condition: Condition, work: Procedure): Promise<void> {

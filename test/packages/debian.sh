@@ -71,6 +71,22 @@ inside systemctl restart strongroom
 keeps_data
 task backup list >/dev/null
 
+step "a standby, as in docs/operations/second-site.md"
+inside systemctl disable --quiet --now strongroom
+mv system/var/lib/strongroom/data{,.first}
+# The restore above has left a second timeline.
+rm -r "$(ls -dtr system/var/backups/strongroom/0/* | head -1)"
+ln -s strongroom.service.d system/etc/systemd/system/strongroom-standby.service.d
+inside systemctl enable --quiet --now strongroom-standby
+soon prints 'the standby is following' inside journalctl -u strongroom-standby
+prints 'standby.service: [01]\.' inside systemd-analyze security strongroom-standby
+inside dpkg -i "/srv/strongroom_${NEW}_amd64.deb" >/dev/null
+prints '^inactive$' show ActiveState
+inside systemctl disable --quiet --now strongroom-standby
+prints 'last write' task backup restore --promote
+inside systemctl enable --quiet --now strongroom
+keeps_data
+
 step "an upgrade moves a state directory that is beside the data"
 inside systemctl stop strongroom
 mv system/var/lib/strongroom{-state,}/state

@@ -11,7 +11,8 @@ import {
   untilState,
 } from "../../src/key-management/testing/erasing.ts";
 import { exportRdb } from "../../src/node/restore/export.ts";
-import { atIndex, BackupRig, shipped } from "../../src/node/restore/testing/rig.ts";
+import { atIndex, BackupRig, replicaOf, shipped } from "../../src/node/restore/testing/rig.ts";
+import { SecondSite } from "../../src/node/standby/testing/site.ts";
 import { smallOptions, type TestNode } from "../../src/node/testing/harness.ts";
 import type { ObjectStore } from "../../src/platform/objects/objects.ts";
 import { openObjectStore } from "../../src/platform/objects/open.ts";
@@ -20,7 +21,8 @@ import { MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../src/platform/testing/memory-objects.ts";
 import { sized } from "../../src/platform/testing/sized.ts";
 import { pause } from "../../src/platform/testing/wait.ts";
-import { Markers, openMarkersKek } from "../support/markers.ts";
+import { bothLayers } from "../../src/storage/store/testing/outer-layer.ts";
+import { kekBytes, Markers, openMarkersKek } from "../support/markers.ts";
 import { startMinio } from "../support/minio.ts";
 import { temporaryFolder } from "../support/server.ts";
 
@@ -89,6 +91,28 @@ test("erasure: one in a later timeline holds for the old timeline on request", a
   await expect(rig.restore({ timelines })).rejects.toThrow("RESTORE_FOREIGN_ERASURE");
   const request = { timelines, foreignErasures: { apply: [later], ignore: [] } };
   expect(await rig.restored(request, ({ run }) => run("keys", "tenant:*"))).toBe(none);
+});
+
+test("erasure: a standby's files keep no deleted marker, key name or retired key", async () => {
+  const objects = new MemoryObjects();
+  const { markers, node } = await begin(7, sized(1000, 10_000), objects);
+  const site = new SecondSite(objects.objects, openMarkersKek).start();
+  await site.reach(node);
+  const old = [...replicaOf(node).control.keys.values()]
+    .filter(({ purpose }) => purpose === "storage" || purpose === "log")
+    .map(({ wrappedKeys }) => Buffer.from(wrappedKeys[0].bytes));
+  await untilState(node, await erase(node, "tenant:"), "expiring");
+  const kept = await markers.kept(node.run);
+  await site.reach(node);
+  await Promise.all([node.node.close(), site.stop()]);
+  const files = site.disk.contents();
+  const all = Buffer.concat([...bothLayers(files, [kekBytes]).values()]);
+  expect(old.filter((key) => all.includes(key) || all.includes(key.toString("base64")))).toEqual(
+    [],
+  );
+  const found = await markers.foundOn(site.disk, "data/standby/1");
+  expect(found.text).not.toContain("tenant:");
+  expect(found.markers).toEqual(kept);
 });
 
 async function eraseFromBackup(objects: ObjectStore): Promise<void> {

@@ -25,7 +25,7 @@ interface Found {
 }
 
 /** The KEK of `src/node/testing/harness.ts`. */
-const kekBytes = Buffer.alloc(32, 7);
+export const kekBytes = Buffer.alloc(32, 7);
 export const openMarkersKek = async () => new LocalKek(kekBytes, loadPrimitives(), systemRandom);
 
 const markersIn = (text: string): string[] => text.match(/<m\d{6}>/g) ?? [];
@@ -127,8 +127,8 @@ export class Markers {
   }
 
   /** Decrypts every record of an in-memory disk, live or dead, and every log entry. */
-  foundOn(disk: MemoryDisk): Promise<Found> {
-    return this.found(disk.contents(), "data");
+  foundOn(disk: MemoryDisk, directory = "data"): Promise<Found> {
+    return this.found(disk.contents(), directory);
   }
 
   /** The same for every base and every entry of a backup. */

@@ -9,9 +9,17 @@ import { StrongroomError } from "../../base/errors.ts";
 /**
  * `unknown-erasures` means that records which may list an erasure are unreadable, so erased keys
  * may come back. `older-state` means that writes from before the requested time are missing.
- * `no-queues` means that an export omits the SQS queues.
+ * `no-queues` means that an export omits the SQS queues. The last two concern the promotion of a
+ * standby: `live-primary` means that the original database is still running, and `no-backup` that
+ * the backup cannot be read, so that nothing else can be checked.
  */
-export const deviations = ["unknown-erasures", "older-state", "no-queues"] as const;
+export const deviations = [
+  "unknown-erasures",
+  "older-state",
+  "no-queues",
+  "live-primary",
+  "no-backup",
+] as const;
 export type Deviation = (typeof deviations)[number];
 
 export interface Tolerance {

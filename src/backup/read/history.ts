@@ -27,17 +27,23 @@ export interface EntryBatch extends Pick<Progress, "timeMs" | "sessions"> {
   readonly dropped: ReadonlySet<number>;
 }
 
+/** The entries after a base backup. See `entryBatches`. */
+export function historyAfter(reader: TimelineReader, base: BasePlace, last: number) {
+  return entryBatches(reader, base.index, base.writerEpoch, last);
+}
+
 /**
- * Stops at the record `last`, or at a gap.
+ * The entries after `index` in the records from `first` to `last`. Stops early at a gap.
  * @throws BACKUP_OBJECT_*, KEK_*, DESTINATION_*.
  */
-export async function* historyAfter(
+export async function* entryBatches(
   reader: TimelineReader,
-  base: BasePlace,
+  index: number,
+  first: number,
   last: number,
 ): AsyncGenerator<EntryBatch> {
-  let applied = base.index;
-  for await (const { header, content } of reader.records(base.writerEpoch, last)) {
+  let applied = index;
+  for await (const { header, content } of reader.records(first, last)) {
     const { timeMs, sessions, lastIndex } = content;
     const count = content.kind === "entries" ? content.count : 0;
     if (lastIndex - count > applied) return;

@@ -111,6 +111,12 @@ export type Target =
 
 export const renderMs = (ms: number): string => new Date(ms).toISOString();
 
+/** Adds a time that does not depend on the missing or corrupted object. */
+export function withEarlierTime({ code, detail, facts }: StrongroomError, timeMs: number) {
+  const advice = `the newest earlier state is at --time ${renderMs(timeMs)}`;
+  return new StrongroomError(code, `${detail}; ${advice}`, { facts });
+}
+
 /**
  * Finds the last base backup before the target.
  * @returns its position in the list of bases, and the target with `newest` resolved.
@@ -124,10 +130,7 @@ export function locate(overview: Overview, target: Target) {
   const { by, value } =
     target.by === "newest" ? ({ by: "index", value: end.index } as const) : target;
   if (headCorruption !== null && (target.by === "newest" || value > end[by]))
-    throw new StrongroomError(
-      headCorruption.code,
-      `${headCorruption.detail}; the newest earlier state is at --time ${renderMs(end.timeMs)}`,
-    );
+    throw withEarlierTime(headCorruption, end.timeMs);
   if (!periods.some(({ from, to }) => from[by] <= value && value <= to[by])) {
     const show = (point: Point) => (by === "index" ? point.index : renderMs(point.timeMs));
     const has = periods.map(({ from, to }) => `${show(from)} to ${show(to)}`).join(", and ");

@@ -61,7 +61,7 @@ function onlyOne<T>(candidates: readonly T[], nameOf: (one: T) => TimelineName):
 }
 
 /** The only restorable timeline of a group, if there is one. */
-async function restorable(timelines: Timelines, names: readonly TimelineName[]) {
+export async function restorable(timelines: Timelines, names: readonly TimelineName[]) {
   const found: { name: TimelineName; reading: Promise<Overview | null> }[] = [];
   for (const name of names) {
     const reading = overviewOf(timelines.of(name));
@@ -236,7 +236,7 @@ async function fitWithEarlierMoves(surveys: Surveys, partial: boolean): Promise<
 }
 
 /** @throws RESTORE_DIFFERS. */
-function checkErasuresKnown({ headCorruption, baseCorruption, reader }: Overview): void {
+export function checkErasuresKnown({ headCorruption, baseCorruption, reader }: Overview): void {
   const corruption = baseCorruption ?? headCorruption;
   if (corruption === null) return;
   const text = `group ${reader.name.group}: later erasures may be undone: ${corruption.message}`;

@@ -11,7 +11,7 @@ import type { ShippedEntry } from "../../formats/backup/entries.ts";
 import { keyChangeIn, type Skip } from "../../formats/codec/key-change.ts";
 import { CommandReader } from "./commands.ts";
 import { type EntryBatch, historyAfter } from "./history.ts";
-import { locate, type Overview, type Target } from "./overview.ts";
+import { locate, type Overview, type Target, withEarlierTime } from "./overview.ts";
 import { SlotHistory, type SlotStep } from "./slot-history.ts";
 import { checkSignal, isCorruption } from "./source.ts";
 
@@ -114,8 +114,9 @@ async function surveyFrom(
       if (walk.isPast && walk.lastIndex >= endIndex) break;
     }
   } catch (error) {
-    if (!isCorruption(error) || !walk.isReached) throw error;
-    source.warn(`a later part of the backup is corrupted: ${error.message}`);
+    if (!isCorruption(error)) throw error;
+    if (!walk.isReached) throw withEarlierTime(error, walk.knownMs);
+    source.warn(`a later part of the backup is corrupted or missing: ${error.message}`);
   }
   if (!walk.isReached) throw unavailable(`entries after ${walk.point.index} are missing`);
   const wasCluster = generation > 0;

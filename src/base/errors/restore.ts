@@ -132,13 +132,13 @@ export const restoreErrors = {
   RESTORE_WRITE_FAILED: {
     retryable: false,
     what: "the restored data cannot be written",
-    kept: "the backup is unchanged, and the unfinished files were removed",
+    kept: "the backup is unchanged; unfinished files were removed, but a standby keeps its data",
     todo: "check the permissions and the free space at this path, and repeat the command",
   },
   RESTORE_INTERRUPTED: {
     retryable: true,
     what: "the command was stopped before it finished",
-    kept: "no partial data directory or file was left behind",
+    kept: "no partial data directory or file was left behind, and a standby keeps its data",
     todo: "repeat the command",
   },
   RESTORE_SUSPENDED: {
@@ -152,5 +152,53 @@ export const restoreErrors = {
     what: "a restore into this directory has not finished",
     kept: "the backup is unchanged, and the incomplete data was not used",
     todo: "wait for `strongroom backup restore`, or run it again if it has stopped",
+  },
+  STANDBY_NOT_PROMOTED: {
+    retryable: false,
+    what: "the directory belongs to a standby",
+    kept: "nothing was changed",
+    todo:
+      "continue it with `strongroom backup restore --follow`, or make it a database with " +
+      "`strongroom backup restore --promote`",
+  },
+  STANDBY_RUNNING: {
+    retryable: true,
+    what: "a standby or its promotion is running in this directory",
+    kept: "that process and its data were not affected",
+    todo: "stop it with Ctrl-C or `systemctl stop strongroom-standby`, and repeat the command",
+  },
+  STANDBY_NOT_FOUND: {
+    retryable: false,
+    what: "the directory has no standby that this command can continue",
+    kept: "nothing was changed",
+    todo:
+      "check --data-dir; without a standby, restore into a new directory with `strongroom " +
+      "backup restore`",
+  },
+  STANDBY_SEVERAL_GROUPS: {
+    retryable: false,
+    what: "a standby cannot follow a cluster with several groups",
+    kept: "the backup is unchanged, and an existing standby keeps its last complete state",
+    todo: "use an ordinary restore when you need the data: `strongroom backup restore --cluster`",
+  },
+  STANDBY_OTHER_DATABASE: {
+    retryable: false,
+    what: "the backup belongs to another database than the standby's",
+    kept: "nothing was changed",
+    todo: "check --backup and --timeline, or use a new --data-dir",
+  },
+  STANDBY_NEWER_TIMELINE: {
+    retryable: false,
+    what: "another timeline of the database has newer records than the standby's",
+    kept: "the standby keeps its data",
+    todo:
+      "find out with `strongroom backup list` which one is the real database, and repeat the " +
+      "command with its id as --timeline",
+  },
+  STANDBY_DIVERGED: {
+    retryable: false,
+    what: "the standby has applied a log entry that the database does not contain",
+    kept: "the standby keeps its data until it has replaced it from a base backup",
+    todo: "wait for that, and check the backup with `strongroom backup verify` if it fails",
   },
 } as const satisfies Record<string, ErrorRow>;

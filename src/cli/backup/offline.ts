@@ -130,6 +130,23 @@ function addInspection(backup: Command, cli: BackupCli): void {
   });
 }
 
+function addStandbyOptions(restore: Command): void {
+  const ofOnePoint = ["time", "before", "plan", "partial", "group"];
+  const ofTheEnd = ["promote", "cluster", "expect", "accept", "applyErasures", "ignoreErasures"];
+  const follow = new Option("--follow", "run a warm standby, which keeps applying the backup");
+  const promote = new Option("--promote", "make the stopped standby in --data-dir a database");
+  restore.addOption(follow.conflicts([...ofOnePoint, ...ofTheEnd, "json"]));
+  // The destination may have been lost together with the primary.
+  restore.addOption(promote.conflicts(ofOnePoint).implies({ retryFor: "10s" }));
+}
+
+async function runRestore(session: Session): Promise<number> {
+  const { follow, promote } = session.options;
+  if (follow === true) return (await import("./standby.ts")).followCommand(session);
+  if (promote === true) return (await import("./standby.ts")).promoteCommand(session);
+  return (await import("./restore.ts")).restoreCommand(session);
+}
+
 function addRestoring(backup: Command, cli: BackupCli): void {
   const restore = addTarget(backup.command("restore"))
     .option("--cluster", "for an external etcd: write the first node of each group")
@@ -137,16 +154,30 @@ function addRestoring(backup: Command, cli: BackupCli): void {
       "--plan <file>",
       "restore the states recorded in this file, or create it if it does not exist",
     );
+  addStandbyOptions(restore);
   define(restore, cli, {
     summary: "restore to a new data directory (point-in-time recovery)",
     description:
       "Writes the data as of a point in time to --data-dir, which must be new or empty. The " +
       "directory gets new data keys, which only the given KEKs can unwrap. With --cluster and " +
       "several groups, each group is written to a subdirectory group-N, unless --group " +
-      "selects one.",
-    examples: ["--data-dir rooms-2 --time 2026-12-25T10:00:00Z", "--data-dir new --cluster"],
-    shown: ["data-dir", "state-dir", "group", "node-id", "cache-bytes"],
-    run: async (session) => (await import("./restore.ts")).restoreCommand(session),
+      "selects one. With --follow, the restore keeps running as a standby for a second site.",
+    examples: [
+      "--data-dir rooms-2 --time 2026-12-25T10:00:00Z",
+      "--data-dir new --cluster",
+      "--data-dir standby --follow",
+      "--data-dir standby --promote",
+    ],
+    shown: [
+      "data-dir",
+      "state-dir",
+      "group",
+      "node-id",
+      "cache-bytes",
+      "health-port",
+      "health-metrics",
+    ],
+    run: runRestore,
   });
   // The settings with these names have defaults that do not apply here.
   const own = { dataDir: "the new directory", group: "with --cluster: write only this group" };

@@ -41,6 +41,10 @@ function textOf(target: Target): string {
     : `--time ${renderMs(target.value)}`;
 }
 
+export function erasureChoicesOf(options: Options): ErasureChoices {
+  return { apply: listOf(options, "applyErasures"), ignore: listOf(options, "ignoreErasures") };
+}
+
 /**
  * The states of all groups. With `--plan`, they come from the file, which is created if it does not
  * exist.
@@ -63,10 +67,7 @@ export async function cutsOf(session: Session, choices?: ErasureChoices): Promis
   if (known !== null && !listOf(options, "timeline").every(isInPlan))
     throw new StrongroomError("RESTORE_PLAN_INVALID", `${path} was made for other timelines`);
   const partial = known?.partial ?? options.partial === true;
-  const given = choices ?? {
-    apply: listOf(options, "applyErasures"),
-    ignore: listOf(options, "ignoreErasures"),
-  };
+  const given = choices ?? erasureChoicesOf(options);
   const isGiven = given.apply.length + given.ignore.length > 0;
   const foreignErasures = isGiven || known === null ? given : known.foreignErasures;
   const cuts = await planRestore(timelines, {
@@ -177,7 +178,7 @@ function adviceFor(session: Session, restored: readonly RestoredGroup[], isClust
 
 /** @returns the exit status. */
 export async function restoreCommand(session: Session): Promise<number> {
-  const { context, options, source, kekSet } = session;
+  const { context, options, source } = session;
   const dataDir = options.dataDir as string | undefined;
   if (dataDir === undefined && options.plan === undefined)
     throw invalid("specify the new directory with --data-dir");
@@ -200,25 +201,35 @@ export async function restoreCommand(session: Session): Promise<number> {
     source.warn(
       "without --plan, the other groups are consistent only if the backup no longer changes",
     );
-  if (cuts.some(({ timeMs }) => timeMs - context.clock.nowMs() > clockStepMsMax))
-    source.warn("this machine's clock is behind the backup, so a node here would refuse writes");
   const { sizes, deps } = partsOf(session);
   const cluster = options.cluster === true;
   const restored = await restore({ ...sizes, dataDir, cuts, cluster }, deps);
+  const groups = cuts.map((cut, nth) => ({ ...describe(cut), ...restored[nth] }));
+  printRestored(session, groups, cutLines(cuts));
+  return 0;
+}
+
+/** Prints the result of a restore or a promotion. @param state - Describes the restored state. */
+export function printRestored(
+  session: Session,
+  groups: readonly (RestoredGroup & { readonly time: string })[],
+  state: readonly string[],
+): void {
+  const { context, options, source, kekSet } = session;
+  if (groups.some(({ time }) => Date.parse(time) - context.clock.nowMs() > clockStepMsMax))
+    source.warn("this machine's clock is behind the backup, so a node here would refuse writes");
   source.warn(
     "the ACL users and passwords from that time are back in effect, and keys expire by today's " +
       "clock",
   );
-  const groups = cuts.map((cut, nth) => ({ ...describe(cut), ...restored[nth] }));
   const kekIds = kekSet.keks.map(({ id }) => id);
   session.print({ groups, kekIds }, () => [
-    ...cutLines(cuts),
-    ...restored.map(({ dataDir, keys }) => `restored ${keys} keys into ${dataDir}`),
+    ...state,
+    ...groups.map(({ dataDir, keys }) => `restored ${keys} keys into ${dataDir}`),
     `only these KEKs open the data: ${kekIds.join(", ")}`,
     "Before you give this copy to others, see docs/operations/restore.md#what-a-copy-shares.",
-    ...adviceFor(session, restored, cluster),
+    ...adviceFor(session, groups, options.cluster === true),
   ]);
-  return 0;
 }
 
 /** @returns the exit status. */

@@ -14,7 +14,7 @@ import type { AdminBackend } from "../../servers/admin/backend.ts";
 import { Overview } from "../../servers/admin/doctor/overview.ts";
 import type { RiskSource } from "../../servers/admin/doctor/risks.ts";
 import { healthPages } from "../../servers/admin/health.ts";
-import { serveHealth } from "../../servers/admin/health-port.ts";
+import { type HealthPortOptions, serveHealth } from "../../servers/admin/health-port.ts";
 import { type HttpServer, listenerLimits } from "../../servers/admin/http-server.ts";
 import { metricsPage } from "../../servers/admin/metrics/page.ts";
 import { parsePublicUrl } from "../../servers/admin/public-url.ts";
@@ -64,11 +64,14 @@ async function openPort(
 }
 
 /** @returns null if none is configured. */
-async function openHealthPort(settings: Settings, admin: AdminServer): Promise<HttpServer | null> {
+export async function openHealthPort(
+  settings: Settings,
+  checks: Pick<HealthPortOptions, "pages" | "reasonIn">,
+) {
   const { "health-port": port, "health-bind": host, "health-metrics": metrics } = settings;
   if (port === 0) return null;
   const limits = { ...listenerLimits, connectionsMax: healthConnectionsMax };
-  return serveHealth({ host, port, metrics, limits, pages: admin.pages });
+  return serveHealth({ host, port, metrics, limits, ...checks });
 }
 
 export interface AdminPort {
@@ -187,7 +190,7 @@ export async function openAdminPort(
   const runFile = new RunFileWriter(disk, settings, logger, server.url);
   let health: HttpServer | null = null;
   try {
-    health = await openHealthPort(settings, server);
+    health = await openHealthPort(settings, { pages: server.pages });
     runFile.noteAdminPort(tls?.certificate);
     tls?.onChange((pem) => runFile.noteAdminPort(pem));
   } catch (error) {

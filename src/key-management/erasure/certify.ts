@@ -59,7 +59,7 @@ function uncheckedOf(replica: ErasureReplica, cycle: CycleRow): string[] {
     ...(opaqueSince(replica.control) > cycle.index ? [watchFilter] : []),
     ...plaintextCopies(replica),
     "freed blocks of disks, snapshots of volumes, and copies of data directories",
-    "exports, and the memory of processes",
+    "standbys, exports, and the memory of processes",
   ];
 }
 

@@ -69,10 +69,29 @@ async function rewrite(replica: ErasureReplica, keyId: number, progress: Progres
   compactor.withdraw(keyId);
 }
 
+/** Leaves no record under these inactive keys, and no tombstone up to the commit timestamp. */
+export async function eraseRecords(
+  replica: ErasureReplica,
+  keyIds: readonly number[],
+  commitTs: bigint,
+  progress: Progress,
+): Promise<void> {
+  const { store, control } = replica;
+  // Key 0 stands for segments from before the database was encrypted.
+  for (const id of [0, ...keyIds.filter((id) => control.keys.get(id)?.purpose === "storage")])
+    await rewrite(replica, id, progress);
+  for (let left = 1, before = 0; left > 0; before = left) {
+    left = await store.compactor.clearTombstones(commitTs);
+    if (left > 0 && left === before) throw new StrongroomError("STORE_DISK_FULL");
+    progress("erasing the hashes of key names", left === 0 ? 1 : 0);
+  }
+  await store.removed();
+}
+
 /** Does a cycle's work on the files, for a standalone node that is not serving. */
 async function eraseFiles(requests: KeyRequests, progress: Progress, retry: Retry): Promise<void> {
   const { replica } = requests;
-  const { store, machine } = replica;
+  const { machine } = replica;
   await replica.maintenance.deleteExpired();
   await write(replica, forgetEvaluated, new Args());
   await flushDeletions(replica);
@@ -80,18 +99,9 @@ async function eraseFiles(requests: KeyRequests, progress: Progress, retry: Retr
   const old = oldKeys(replica, machine.appliedIndex);
   for (const purpose of ["storage", "log"] as const)
     await retry(() => new Rotation(requests).because("erasure", purpose));
-  for (const { id, purpose } of old)
-    if (purpose === "storage") await rewrite(replica, id, progress);
-  for (let left = 1, before = 0; left > 0; before = left) {
-    left = await store.compactor.clearTombstones(commitTs);
-    if (left > 0 && left === before) throw new StrongroomError("STORE_DISK_FULL");
-    progress("erasing the hashes of key names", left === 0 ? 1 : 0);
-  }
-  await store.removed();
-  await retireAll(
-    requests,
-    old.map(({ id }) => id),
-  );
+  const keyIds = old.map(({ id }) => id);
+  await eraseRecords(replica, keyIds, commitTs, progress);
+  await retireAll(requests, keyIds);
 }
 
 /**

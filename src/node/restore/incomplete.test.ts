@@ -9,7 +9,8 @@ import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
 import { until } from "../../platform/testing/wait.ts";
 import { listChanges } from "../../state/keyspace/slots/group-list.ts";
-import { BackupRig, replicaOf, shipped } from "./testing/rig.ts";
+import { count, counter } from "../standby/testing/site.ts";
+import { atTime, BackupRig, replicaOf, shipped } from "./testing/rig.ts";
 
 test("the newest state of a backup that ends with a gap is refused", async () => {
   const objects = new MemoryObjects();
@@ -76,3 +77,24 @@ test.for([false, true])("a group needs a chosen timeline, unless removed (%s)", 
   if (removed) expect(await groups).toEqual([1]);
   else await expect(groups).rejects.toThrow(/TIMELINE_NEEDED.*group 0/);
 });
+
+test.for(["/log/", "/data/"])(
+  "the error for a late object in %s names a time that works",
+  async (kind) => {
+    const objects = new MemoryObjects();
+    const rig = new BackupRig(objects);
+    const node = await rig.open(new MemoryDisk(), { backupIntervalMs: 700 });
+    await shipped(node);
+    await count(node);
+    const before = new Set(objects.objects.keys());
+    if (kind === "/data/") await replicaOf(node).backup?.takeBase();
+    await count(node, 2);
+    await node.node.close();
+    await objects.delete(
+      `${objects.objects.keys().find((name) => !before.has(name) && name.includes(kind))}`,
+    );
+    const [, time] =
+      /OBJECT_MISSING.* --time (\S+Z)/.exec(`${await rig.restore().catch(String)}`) ?? [];
+    expect(await rig.restored({ target: atTime(Date.parse(time)) }, counter)).toBe(1);
+  },
+);

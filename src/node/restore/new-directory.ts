@@ -8,10 +8,10 @@
 import { dirname, resolve } from "node:path";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
-import { folders, markUsed, ofVolumes } from "../../replica/api/data-directory.ts";
+import { folders, isStandby, markUsed, ofVolumes } from "../../replica/api/data-directory.ts";
 import { type DirectoryLock, lockDirectory } from "../directory-lock.ts";
 
-const markerOf = (path: string): string => `${path}/${folders.restoring}`;
+export const markerOf = (path: string): string => `${path}/${folders.restoring}`;
 
 /** Deletes a file, or a directory with all its contents. */
 export function removeTree(disk: Disk, path: string): void {
@@ -27,7 +27,7 @@ export function removeTree(disk: Disk, path: string): void {
  * its folders with links to this user's files, which the restore would then delete.
  * @throws RESTORE_TARGET_UNSAFE.
  */
-function requireNotPlanted(disk: Disk, path: string): void {
+export function requireNotPlanted(disk: Disk, path: string): void {
   for (const place of [resolve(path), disk.realPath(path)]) {
     const parent = disk.status(disk.realPath(dirname(place)));
     if (disk.status(place)?.isForeign && ((parent?.mode ?? 0) & 0o002) !== 0)
@@ -38,13 +38,14 @@ function requireNotPlanted(disk: Disk, path: string): void {
 /**
  * @param isOwn - True for the name of a subdirectory that is itself a target.
  * @throws RESTORE_TARGET_NOT_EMPTY unless the directory is missing, empty or left by a killed
- *   restore; RESTORE_TARGET_UNSAFE.
+ *   restore; RESTORE_TARGET_UNSAFE, STANDBY_NOT_PROMOTED.
  */
 export function requireVacant(disk: Disk, path: string, isOwn = (_name: string) => false): void {
   requireNotPlanted(disk, path);
   const kind = disk.status(disk.realPath(path))?.kind ?? "directory";
   if (kind !== "directory")
     throw new StrongroomError("RESTORE_TARGET_NOT_EMPTY", `${path} is a file`);
+  if (isStandby(disk, path)) throw new StrongroomError("STANDBY_NOT_PROMOTED", path);
   if (disk.status(markerOf(path)) !== null) return;
   // A restore that was killed right after it started has created only the lock file.
   const isEmptyLock = (name: string) =>

@@ -7,7 +7,7 @@
  * @module
  */
 import type { Cut } from "../../backup/read/plan.ts";
-import { checkSignal, withRetries } from "../../backup/read/source.ts";
+import { type BackupSource, checkSignal, withRetries } from "../../backup/read/source.ts";
 import { writeTimelineRow } from "../../backup/timeline-row.ts";
 import { assert } from "../../base/assert.ts";
 import { requestBytes } from "../../formats/codec/stamp.ts";
@@ -22,6 +22,15 @@ import type { Replica } from "../../replica/replica.ts";
 import { SlotState } from "../../state/keyspace/slots/state.ts";
 import { dropMigration } from "../../state/keyspace/slots/steps.ts";
 
+/** Where a replayed state comes from, and what it still has to make up for. */
+export interface Renewal
+  extends Pick<
+    Cut,
+    "group" | "timeline" | "index" | "timeMs" | "wasCluster" | "undone" | "erasures"
+  > {
+  readonly source: BackupSource;
+}
+
 async function lead(replica: Replica): Promise<void> {
   await replica.log.start();
   replica.role.promote();
@@ -29,7 +38,7 @@ async function lead(replica: Replica): Promise<void> {
 }
 
 /** The source of such a migration has already ended it, and will not notify this group again. */
-async function dropUndoneMoves({ engine: { slots } }: Replica, { undone }: Cut): Promise<void> {
+async function dropUndoneMoves({ engine: { slots } }: Replica, { undone }: Renewal): Promise<void> {
   for (const source of undone) {
     const state = new SlotState(slots.rows);
     const move = state.incoming(source);
@@ -38,8 +47,7 @@ async function dropUndoneMoves({ engine: { slots } }: Replica, { undone }: Cut):
   }
 }
 
-async function repeatLaterErasures(requests: KeyRequests, { group, erasures, overview }: Cut) {
-  const { source } = overview.reader;
+async function repeatLaterErasures(requests: KeyRequests, { group, erasures, source }: Renewal) {
   const progress = (step: string, part: number): void => {
     checkSignal(source);
     source.progress(`group ${group}: ${step}`, part);
@@ -50,9 +58,8 @@ async function repeatLaterErasures(requests: KeyRequests, { group, erasures, ove
   if (count > 0) source.warn(`group ${group}: the keys of ${count} later erasure(s) are left out`);
 }
 
-async function retireInactivePeerKeys(requests: KeyRequests, { group, overview }: Cut) {
+async function retireInactivePeerKeys(requests: KeyRequests, { group, source }: Renewal) {
   const { control, node } = requests.replica;
-  const { source } = overview.reader;
   const keys = [...control.keys.values()].filter(
     ({ purpose, state }) => purpose === "peer" && state !== "active" && state !== "retired",
   );
@@ -67,9 +74,9 @@ async function retireInactivePeerKeys(requests: KeyRequests, { group, overview }
   });
 }
 
-async function renewKeys(replica: Replica, cut: Cut): Promise<void> {
+async function renewKeys(replica: Replica, cut: Renewal): Promise<void> {
   const requests = new KeyRequests(replica);
-  const { source } = cut.overview.reader;
+  const { source } = cut;
   const { random } = replica.node;
   // Retiring thousands of keys later would push the rotation below out of the key history, by which
   // a node recognizes a restore.
@@ -86,7 +93,7 @@ async function renewKeys(replica: Replica, cut: Cut): Promise<void> {
 }
 
 /** On return, all data is in the store. @throws KEK_*, STORE_*, LOG_*. */
-export async function renew(replica: Replica, cut: Cut): Promise<void> {
+export async function renew(replica: Replica, cut: Renewal): Promise<void> {
   const { flusher, store, log } = replica;
   await lead(replica);
   // This write also commits the current time, so that the next start accepts the clock.

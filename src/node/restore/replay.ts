@@ -9,8 +9,8 @@
 
 import { writeBaseFiles } from "../../backup/read/base-files.ts";
 import { addKeys, historyAfter, keysOfBase } from "../../backup/read/history.ts";
-import type { Cut } from "../../backup/read/plan.ts";
-import { checkSignal } from "../../backup/read/source.ts";
+import { type BackupSource, checkSignal } from "../../backup/read/source.ts";
+import type { Survey } from "../../backup/read/survey.ts";
 import { assert } from "../../base/assert.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import { StrongroomError } from "../../base/errors.ts";
@@ -28,7 +28,7 @@ import type { KekSet } from "../../crypto/kek/kek-set.ts";
 import { Keystore } from "../../crypto/keystore.ts";
 import type { Base } from "../../formats/backup/content.ts";
 import type { ShippedEntry } from "../../formats/backup/entries.ts";
-import { keyChangeIn } from "../../formats/codec/key-change.ts";
+import { keyChangeIn, type Skip } from "../../formats/codec/key-change.ts";
 import { epochMax } from "../../formats/codec/registration.ts";
 import { folders, keyringGroup } from "../../replica/api/data-directory.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
@@ -43,7 +43,7 @@ interface Replay {
   /** The directory is specified by its options. */
   readonly system: NodeSystem;
   readonly kekSet: KekSet;
-  readonly cut: Cut;
+  readonly cut: Survey;
   /** Default: the id of the node that wrote the base. */
   readonly nodeId?: string | undefined;
   /** The data directory whose `downloaded` folder is used. Defaults to the one in `system`. */
@@ -79,40 +79,66 @@ function firstDocument({ cut, nodeId }: Replay, base: Base, keystore: Keystore) 
   } satisfies KeyringFileDocument;
 }
 
-async function openBase(replay: Replay, closers: Close[]): Promise<Replica> {
-  const { system, kekSet, cut } = replay;
+/** A store in the data directory of `system`, and what is needed to open it. */
+interface StoredState {
+  readonly system: NodeSystem;
+  readonly kekSet: KekSet;
+  readonly source: BackupSource;
+  /** The group's number in the backup. */
+  readonly group: number;
+  readonly keystore: Keystore;
+  readonly document: KeyringFileDocument;
+}
+
+/**
+ * Opens a replica that refuses writes, and that applies entries through `applyEntry`.
+ * @param logStart - The index of the first entry in the directory's own log, which is emptied.
+ */
+export async function openStored(stored: StoredState, logStart: number, closers: Close[]) {
+  const { system, kekSet, source, keystore, document } = stored;
   const { disk, primitives, options } = system;
-  const { reader } = cut.overview;
-  const { content: base } = await reader.base(cut.base.record);
   const at = keyringGroup(options.dataDir);
-  const keystore = new Keystore(primitives);
-  closers.push(() => keystore.close());
-  addKeys(keystore, await keysOfBase(reader, cut.base));
-  const document = firstDocument(replay, base, keystore);
-  await writeBaseFiles(reader, base, disk, { folder: downloadsOf(replay), directory: at.store });
-  createSegmentLog(
-    disk,
-    at.log,
-    { cluster: document.cluster as never, group: at.group },
-    cut.index + 1,
-  );
+  removeTree(disk, at.log);
+  createSegmentLog(disk, at.log, { cluster: document.cluster as never, group: at.group }, logStart);
   const macs = macSource(keystore, primitives);
   const keeper = new KeyringFileKeeper(disk, options.dataDir, macs, document);
   const keys = { identity: identityOf(document.nodeId), kekSet, keystore, keeper, macs };
-  const step = `group ${cut.group}: indexing the store`;
-  reader.source.progress(step, 0);
-  const loading = (done: number, total: number) =>
-    reader.source.progress(step, done / (total || 1));
+  const step = `group ${stored.group}: indexing the store`;
+  source.progress(step, 0);
+  const loading = (done: number, total: number) => source.progress(step, done / (total || 1));
   const context = { ...system, ...keys, loading, trust: null, keyTurns: new TurnQueue() };
   const group = await openGroup(context, at);
   closers.push(() => group.close());
   const { replica } = group;
   resumeAtStore(replica);
-  const { appliedIndex, logDigest } = replica.store.durable;
-  assert(appliedIndex === cut.base.index && equalBytes(logDigest, base.baseDigest));
   await keeper.follow(replica.control, document.nodeId);
   await replica.store.settle();
-  reader.source.progress(step, 1);
+  source.progress(step, 1);
+  replica.role.follow(new StrongroomError("NODE_NOT_LEADER"));
+  replica.role.serve();
+  await writeUnderActiveKey(replica);
+  return replica;
+}
+
+/** Writes the base backup of the cut, adds its keys to the keystore, and calls `openStored`. */
+export async function openBase(
+  replay: Replay,
+  keystore: Keystore,
+  logStart: number,
+  closers: Close[],
+): Promise<Replica> {
+  const { system, kekSet, cut } = replay;
+  const { reader } = cut.overview;
+  const { source, name } = reader;
+  const { content: base } = await reader.base(cut.base.record);
+  addKeys(keystore, await keysOfBase(reader, cut.base));
+  const document = firstDocument(replay, base, keystore);
+  const directory = keyringGroup(system.options.dataDir).store;
+  await writeBaseFiles(reader, base, system.disk, { folder: downloadsOf(replay), directory });
+  const stored = { system, kekSet, source, group: name.group, keystore, document };
+  const replica = await openStored(stored, logStart, closers);
+  const { appliedIndex, logDigest } = replica.store.durable;
+  assert(appliedIndex === cut.base.index && equalBytes(logDigest, base.baseDigest));
   return replica;
 }
 
@@ -140,26 +166,36 @@ async function leaveKey(replica: Replica, keyId: number): Promise<void> {
   await store.removed();
 }
 
-async function applyEntry(
+/**
+ * @param skips - The entries that an operator has skipped, by index.
+ * @param dropped - See `EntryBatch`.
+ * @throws STORE_*, or the error of an entry that cannot be applied, which halts the replica.
+ */
+export async function applyEntry(
   replica: Replica,
-  cut: Cut,
   { index, entry }: ShippedEntry,
-  isDropped: boolean,
-) {
-  const { applier, flusher } = replica;
-  const skip = cut.skips.get(index);
+  skips: ReadonlyMap<number, Skip>,
+  dropped: ReadonlySet<number>,
+): Promise<void> {
+  const { applier, flusher, storageKeys } = replica;
   const change = keyChangeIn(entry);
   if (change?.kind === "retire") await leaveKey(replica, change.keyId);
-  await applier.replay(index, entry, skip, isDropped);
-  if (change !== null) await writeUnderActiveKey(replica);
-  if (flusher.full) await flusher.flush();
+  try {
+    await applier.replay(index, entry, skips.get(index), dropped.has(index));
+  } catch (error) {
+    throw applier.halt(error as Error);
+  }
+  // A crash must not leave a segment under a key that the store's last commit does not have.
+  const hasRotated = change !== null && !storageKeys.isRegistered(storageKeys.needed);
+  if (hasRotated || flusher.full) await flusher.flush();
+  if (hasRotated) await writeUnderActiveKey(replica);
 }
 
-async function applyEntries(replica: Replica, cut: Cut): Promise<void> {
+async function applyEntries(replica: Replica, cut: Survey): Promise<void> {
   const { machine, node, reclaimer } = replica;
   const { reader, head } = cut.overview;
-  const { source } = reader;
-  const step = `group ${cut.group}: replaying the log`;
+  const { source, name } = reader;
+  const step = `group ${name.group}: replaying the log`;
   for await (const { keys, entries, dropped } of historyAfter(
     reader,
     cut.base,
@@ -168,7 +204,7 @@ async function applyEntries(replica: Replica, cut: Cut): Promise<void> {
     addKeys(node.keystore, keys);
     for (const shipped of entries) {
       if (shipped.index > cut.index) break;
-      await applyEntry(replica, cut, shipped, dropped.has(shipped.index));
+      await applyEntry(replica, shipped, cut.skips, dropped);
     }
     checkSignal(source);
     reclaimer.step();
@@ -180,26 +216,17 @@ async function applyEntries(replica: Replica, cut: Cut): Promise<void> {
   throw new StrongroomError("BACKUP_TIME_UNAVAILABLE", "the backup changed during the restore");
 }
 
-/**
- * Runs `work` on the state at the cut, and then closes the replica. The replica initially refuses
- * writes.
- * @throws BACKUP_*, DESTINATION_*, RESTORE_INTERRUPTED, FEATURE_LEVEL_UNSUPPORTED, STORE_*.
- */
-export async function withReplayed<T>(replay: Replay, work: (replica: Replica) => Promise<T>) {
+/** A writer epoch may have contained keys that only later entries add. */
+export function dropUnusedKeys({ node: { keystore }, control }: Replica): void {
+  for (const { keyId } of keystore.list())
+    if ((control.keys.get(keyId)?.state ?? "retired") === "retired") keystore.drop(keyId);
+}
+
+/** Runs `work`, and then the closers that it has left in the list. */
+export async function closingAfter<T>(work: (closers: Close[]) => Promise<T>): Promise<T> {
   const closers: Close[] = [];
   try {
-    const replica = await openBase(replay, closers);
-    replica.role.follow(new StrongroomError("NODE_NOT_LEADER"));
-    replica.role.serve();
-    await writeUnderActiveKey(replica);
-    if (replay.cut.index > replay.cut.base.index) await applyEntries(replica, replay.cut);
-    // The backup is no longer needed, and these links would keep erased records.
-    removeTree(replay.system.disk, downloadsOf(replay));
-    // A writer epoch may have contained keys that only later entries add.
-    const { keystore } = replica.node;
-    for (const { keyId } of keystore.list())
-      if ((replica.control.keys.get(keyId)?.state ?? "retired") === "retired") keystore.drop(keyId);
-    const result = await work(replica);
+    const result = await work(closers);
     await closeAll(closers);
     return result;
   } catch (error) {
@@ -207,4 +234,23 @@ export async function withReplayed<T>(replay: Replay, work: (replica: Replica) =
     await closeAll(closers).catch(() => {});
     throw error;
   }
+}
+
+/**
+ * Runs `work` on the state at the cut, and then closes the replica. The replica initially refuses
+ * writes.
+ * @throws BACKUP_*, DESTINATION_*, RESTORE_INTERRUPTED, FEATURE_LEVEL_UNSUPPORTED, STORE_*.
+ */
+export function withReplayed<T>(replay: Replay, work: (replica: Replica) => Promise<T>) {
+  const { system, cut } = replay;
+  return closingAfter(async (closers) => {
+    const keystore = new Keystore(system.primitives);
+    closers.push(() => keystore.close());
+    const replica = await openBase(replay, keystore, cut.index + 1, closers);
+    if (cut.index > cut.base.index) await applyEntries(replica, cut);
+    // The backup is no longer needed, and these links would keep erased records.
+    removeTree(system.disk, downloadsOf(replay));
+    dropUnusedKeys(replica);
+    return work(replica);
+  });
 }

@@ -7,18 +7,20 @@
 
 import { join } from "node:path";
 import { downloadBase } from "../../backup/read/base-files.ts";
+import { withEarlierTime } from "../../backup/read/overview.ts";
 import type { Cut } from "../../backup/read/plan.ts";
-import { checkSignal } from "../../backup/read/source.ts";
+import { checkSignal, orCorruption } from "../../backup/read/source.ts";
 import { isStrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
 import { newHistoryId } from "../../control/document.ts";
 import { folders, keyringGroup } from "../../replica/api/data-directory.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
+import type { Replica } from "../../replica/replica.ts";
 import { newNodeId } from "../data-keys.ts";
 import { KnownData } from "../known-database.ts";
 import { stateFolderOf } from "../state-directory.ts";
 import { NewDirectory, removeTree, requireVacant, suspended } from "./new-directory.ts";
-import { renew } from "./renew.ts";
+import { type Renewal, renew } from "./renew.ts";
 import { withReplayed } from "./replay.ts";
 import { type RestoreDeps, type RestoreOptions, withSystems } from "./system.ts";
 
@@ -43,7 +45,7 @@ export function checkTarget(disk: Disk, dataDir: string): void {
 }
 
 /** The path may have held another database, which the next start would otherwise still expect. */
-function forgetFormer(disk: Disk, stateDir: string | undefined, dataDir: string): void {
+export function forgetFormer(disk: Disk, stateDir: string | undefined, dataDir: string): void {
   if (!stateDir || disk.status(stateFolderOf(stateDir, dataDir)) === null) return;
   const known = KnownData.claim(disk, stateDir, dataDir);
   try {
@@ -53,17 +55,23 @@ function forgetFormer(disk: Disk, stateDir: string | undefined, dataDir: string)
   }
 }
 
-async function restoreGroup(
-  system: NodeSystem,
-  cut: Cut,
-  request: RestoreRequest,
-  { kekSet, source }: RestoreDeps,
+/** Opens a replayed state under a node id, runs `work` on it, and closes it. */
+type WithState = (
+  nodeId: string | undefined,
+  work: (replica: Replica) => Promise<RestoredGroup>,
+) => Promise<RestoredGroup>;
+
+/** Makes a replayed state the data of a new single node, or of a new cluster's first member. */
+export async function restoreGroup(
+  { disk, random, options: { dataDir } }: NodeSystem,
+  cut: Renewal,
+  request: Pick<RestoreRequest, "nodeId" | "cluster">,
+  withState: WithState,
 ): Promise<RestoredGroup> {
-  const { disk, random, options } = system;
-  const { dataDir } = options;
+  const { source } = cut;
   // A former member may still be running, so the new one must not reuse its id.
   const nodeId = request.nodeId ?? (request.cluster ? newNodeId(random) : undefined);
-  const restored = await withReplayed({ system, kekSet, cut, nodeId }, async (replica) => {
+  const restored = await withState(nodeId, async (replica) => {
     const { keeper, identity } = replica.node;
     const { directory, databaseCount } = replica.databases;
     const step = `group ${cut.group}: creating new keys`;
@@ -96,13 +104,27 @@ export function restore(request: RestoreRequest, deps: RestoreDeps): Promise<Res
   });
 }
 
+/** Every given KEK must wrap the keys. Otherwise its absence would go unnoticed until too late. */
+export function requireAllKeks({ kekSet }: RestoreDeps): void {
+  const [broken] = kekSet.broken;
+  if (broken !== undefined) throw broken.error;
+}
+
+/** In a replicated bucket, the record of a base backup can arrive long before its parts. */
+async function download({ overview, base }: Cut, disk: Disk, folder: string): Promise<void> {
+  const { reader, periods } = overview;
+  const { content } = await reader.base(base.record);
+  const error = await orCorruption(downloadBase(reader, content, disk, folder));
+  if (error === undefined) return;
+  const earlier = periods.findLast(({ from }) => from.timeMs < base.timeMs);
+  throw earlier ? withEarlierTime(error, Math.min(earlier.to.timeMs, base.timeMs - 1)) : error;
+}
+
 function writeDirectories(request: RestoreRequest, deps: RestoreDeps): Promise<RestoredGroup[]> {
   const { cuts, dataDir, stateDir } = request;
+  const { source, kekSet } = deps;
   return withSystems(request, deps, async (systemAt) => {
-    // Every given KEK must wrap the keys. Otherwise a missing KEK would go unnoticed until it is
-    // needed.
-    const [broken] = deps.kekSet.broken;
-    if (broken !== undefined) throw broken.error;
+    requireAllKeks(deps);
     const systems = cuts.map(({ group }) =>
       systemAt(cuts.length === 1 ? dataDir : join(dataDir, `group-${group}`)),
     );
@@ -116,17 +138,18 @@ function writeDirectories(request: RestoreRequest, deps: RestoreDeps): Promise<R
     try {
       // Download everything first, because an outage would waste the work on groups that are
       // already finished.
-      for (const [nth, { overview, base }] of cuts.entries()) {
-        const { content } = await overview.reader.base(base.record);
-        const folder = join(directories[nth].path, folders.downloaded);
-        await downloadBase(overview.reader, content, disk, folder);
-      }
       for (const [nth, cut] of cuts.entries())
-        restored.push(await restoreGroup(systems[nth], cut, request, deps));
+        await download(cut, disk, join(directories[nth].path, folders.downloaded));
+      for (const [nth, cut] of cuts.entries()) {
+        const system = systems[nth];
+        const withState: WithState = (nodeId, work) =>
+          withReplayed({ system, kekSet, cut, nodeId }, work);
+        restored.push(await restoreGroup(system, { ...cut, source }, request, withState));
+      }
     } catch (error) {
       throw suspended(directories, error);
     }
-    checkSignal(deps.source);
+    checkSignal(source);
     for (const { path } of directories) forgetFormer(disk, stateDir, path);
     for (const directory of directories) directory.keep();
     return restored;

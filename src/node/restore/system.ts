@@ -59,14 +59,22 @@ export async function withSystems<T>(
   const all = { ...own, ...sizes, cacheBytes, compress, valueBytesMax };
   try {
     return await keepingAlive(() =>
-      work((dataDir) => systemOf({ ...all, dataDir }, { ...deps, alarm, stopping })),
+      work((dataDir) => {
+        isFull = false;
+        return systemOf({ ...all, dataDir }, { ...deps, alarm, stopping });
+      }),
     );
   } catch (error) {
     checkSignal(source);
-    if (isFull || isStrongroomError(error, "STORE_DISK_FULL", "LOG_DISK_FULL", "SIDECAR_DISK_FULL"))
-      throw new StrongroomError("RESTORE_WRITE_FAILED", `${options.dataDir}: ENOSPC`);
-    if (!isSystemError(error)) throw error;
-    const detail = `${error.path ?? options.dataDir}: ${error.code}`;
-    throw new StrongroomError("RESTORE_WRITE_FAILED", detail, { cause: error });
+    throw asWriteFailure(isFull ? new StrongroomError("STORE_DISK_FULL") : error, options.dataDir);
   }
+}
+
+/** @returns RESTORE_WRITE_FAILED for a disk error, and any other error unchanged. */
+export function asWriteFailure(error: unknown, dataDir: string): unknown {
+  if (isStrongroomError(error, "STORE_DISK_FULL", "LOG_DISK_FULL", "SIDECAR_DISK_FULL"))
+    return new StrongroomError("RESTORE_WRITE_FAILED", `${dataDir}: ENOSPC`);
+  if (!isSystemError(error)) return error;
+  const detail = `${error.path ?? dataDir}: ${error.code}`;
+  return new StrongroomError("RESTORE_WRITE_FAILED", detail, { cause: error });
 }

@@ -22,6 +22,8 @@ export const folders = {
   restoring: "restoring",
   /** Hard links to the store's files, kept while another node or the backup reads them. */
   snapshot: "snapshot",
+  /** The data of a standby, until it is promoted. */
+  standby: "standby",
   store: "store",
 } as const;
 
@@ -37,6 +39,7 @@ export const knownNames: readonly string[] = [
   folders.reserve,
   folders.restoring,
   folders.snapshot,
+  folders.standby,
   folders.store,
 ];
 
@@ -84,6 +87,11 @@ export function markUsed(disk: Disk, dataDir: string): void {
 /** True if a database was ever created in the directory, even if its files are gone. */
 export function isUsed(disk: Disk, dataDir: string): boolean {
   return (disk.status(`${dataDir}/${folders.lock}`)?.bytes ?? 0) > 0;
+}
+
+/** True for the directory of a standby. An ordinary restore leaves its marker file empty. */
+export function isStandby(disk: Disk, dataDir: string): boolean {
+  return (disk.status(`${dataDir}/${folders.restoring}`)?.bytes ?? 0) > 0;
 }
 
 /** Marks the store as incomplete. A cluster member deletes it at its next start. */

@@ -7,7 +7,7 @@
 import { type HttpLimits, type HttpServer, openHttpServer } from "./http-server.ts";
 import { type Page, type Pages, pageOf, sendPage } from "./pages.ts";
 
-interface HealthPortOptions {
+export interface HealthPortOptions {
   readonly host: string;
   readonly port: number;
   /** Whether `/metrics` is also served. */
@@ -15,6 +15,8 @@ interface HealthPortOptions {
   readonly limits: HttpLimits;
   /** The admin port's current pages. */
   readonly pages: () => Pages;
+  /** Where the operator finds the reason for a failed check. Default: `strongroom status`. */
+  readonly reasonIn?: string;
 }
 
 const checks = ["/healthz", "/readyz", "/leaderz"];
@@ -31,7 +33,8 @@ async function answer(options: HealthPortOptions, path: string, method: string):
   if (render === null) return plain(404, `this port serves only ${checks.join(", ")}`);
   const page = await render(method);
   if (page.status === 200) return isMetrics ? page : plain(200, "ok");
-  return page.status === 503 ? plain(503, "not ok; `strongroom status` gives the reason") : page;
+  const { reasonIn = "`strongroom status`" } = options;
+  return page.status === 503 ? plain(503, `not ok; ${reasonIn} gives the reason`) : page;
 }
 
 /** @throws SERVER_LISTEN_FAILED. */

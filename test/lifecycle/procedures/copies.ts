@@ -14,7 +14,7 @@ import { restartInTurn } from "./machines.ts";
 const newDestination = ({ site }: Cluster): string => mkdtempSync(site.path("backup-"));
 
 /** A machine with the cluster's settings, which neither the application nor the checks know. */
-function addOutsider(cluster: Cluster, own: Pick<Node, "settings" | "isSingleNode">): Node {
+export function addOutsider(cluster: Cluster, own: Pick<Node, "settings" | "isSingleNode">): Node {
   const node = Object.assign(cluster.add(0), own);
   cluster.nodes = cluster.nodes.filter((one) => one !== node);
   return node;

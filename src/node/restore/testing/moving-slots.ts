@@ -93,7 +93,7 @@ class Groups {
 function contentOf(cut: Cut, deps: RestoreDeps) {
   return withSystems(smallOptions, { ...deps, disk: new MemoryDisk() }, (systemAt) =>
     withReplayed({ system: systemAt("/data"), kekSet: deps.kekSet, cut }, async (replica) => {
-      if (cut.undone.length > 0) await renew(replica, cut);
+      if (cut.undone.length > 0) await renew(replica, { ...cut, source: deps.source });
       const held = keys.filter((key) => replica.databases.database(0).exists(key));
       return { state: new SlotState(new Map(replica.engine.slots.rows)), held };
     }),

@@ -59,6 +59,7 @@ const cases: readonly Case[] = [
   ],
   ["WritesRefused", 7, { 'strongroom_writes_refused{code="NODE_DISK_FULL"}': event }],
   ["RecordsDoNotOpen", 6, { 'strongroom_encryption_failures_total{code="STORE_DAMAGED"}': event }],
+  ["StandbyBehind", 3, { strongroom_standby_lag_seconds: always(61) }],
   ["BackupBehind", 2, { strongroom_backup_lag_seconds: always(31) }],
   ["NotEncrypted", 61, { strongroom_encryption_enabled: always(0) }],
   [

@@ -6,6 +6,7 @@ import { readFileSync } from "node:fs";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { pause } from "../../../platform/testing/wait.ts";
 import { healthPages } from "../health.ts";
+import { standbyPages } from "../standby-pages.ts";
 import { openTestPort, type TestPort } from "../testing/port.ts";
 import { families } from "./page.ts";
 
@@ -85,8 +86,10 @@ test("metrics: counters, and only counters, end in _total", async () => {
 });
 
 test("metrics: all metrics in alerts and panels exist", async () => {
+  const standby = standbyPages({ timeline: "", index: 0, timeMs: 0, lagMs: 0, problem: null });
+  const pages = `${await scrape()}${(await standby["/metrics"]()).text}`;
   const exported = new Set(
-    [...(await scrape()).matchAll(/^# TYPE (\S+) (\S+)$/gm)].flatMap(([, name, type]) =>
+    [...pages.matchAll(/^# TYPE (\S+) (\S+)$/gm)].flatMap(([, name, type]) =>
       type === "histogram" ? [`${name}_bucket`, `${name}_sum`, `${name}_count`] : [name],
     ),
   );

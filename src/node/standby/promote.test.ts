@@ -1,0 +1,160 @@
+// Goal: a promotion loses nothing without the operator's consent, and neither a refusal nor a power
+// failure harms the standby.
+// @module-tag virtual-time
+// @module-tag slow
+import { expect, test } from "vitest";
+import { recover, TestCluster } from "../../cluster/testing/nodes.ts";
+import { erase, untilState } from "../../key-management/testing/erasing.ts";
+import { checkPowerCuts } from "../../platform/testing/durability.ts";
+import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { sized } from "../../platform/testing/sized.ts";
+import { pause } from "../../platform/testing/wait.ts";
+import { removeTree } from "../restore/new-directory.ts";
+import { replicaOf, shipped } from "../restore/testing/rig.ts";
+import { openTestNode } from "../testing/harness.ts";
+import { count, counter, loseHead, SecondSite, twoSites } from "./testing/site.ts";
+
+test("a promotion is refused while the primary writes, even if it is idle", async () => {
+  const { node, site } = await twoSites();
+  await pause(60_000);
+  await expect(site.promote()).rejects.toThrow("--accept live-primary");
+  await count(node);
+  await site.start().reach(node);
+  await site.promote("live-primary");
+  expect(await site.serving(counter)).toBe(2);
+  await node.node.close();
+});
+
+test("a promotion does not wait if the standby has seen the primary fall silent", async () => {
+  const { objects, rig, node, site } = await twoSites();
+  const writtenMs = Date.now();
+  await count(node);
+  await pause(5000);
+  objects.fault = () => "down";
+  await node.node.close();
+  await pause(15_000);
+  const beganMs = Date.now();
+  const { timeline, index, timeMs, lastWriteMs } = await site.promote();
+  expect(Date.now() - beganMs).toBeLessThan(2000);
+  expect(Math.abs(lastWriteMs - writtenMs)).toBeLessThan(50);
+  expect(timeMs).toBeGreaterThan(writtenMs + 1000);
+  objects.fault = () => null;
+  const promoted = await rig.open(site.disk);
+  await shipped(promoted);
+  expect(promoted.node.status().backup?.timeline).not.toBe(timeline);
+  for (const purpose of ["storage", "log", "peer"] as const)
+    expect(replicaOf(promoted).control.active(purpose)?.created).toBeGreaterThan(index);
+  await promoted.node.close();
+});
+
+test("an older state needs consent, and does not undo a later erasure", async () => {
+  const { objects, node, site } = await twoSites();
+  await node.run("set", "tenant:1", "v");
+  await site.reach(node);
+  await site.stop();
+  await count(node);
+  loseHead(objects);
+  await untilState(node, await erase(node, "tenant:"), "expiring");
+  await node.node.close();
+  for (const name of objects.objects.keys())
+    if (name.includes("/data/")) await objects.delete(name);
+  await expect(site.promote()).rejects.toThrow(/last write is from .* --accept older-state/);
+  await site.promote("older-state");
+  expect(await site.serving(({ run }) => run("mget", "n", "tenant:1"))).toBe(
+    "*2\r\n$1\r\n1\r\n$-1\r\n",
+  );
+});
+
+test("a standby whose destination is lost can still become a cluster", async () => {
+  const { rig, node, site } = await twoSites();
+  await node.node.close();
+  site.objects.fault = () => "down";
+  site.request = { cluster: true, nodeId: "b" };
+  await expect(site.promote()).rejects.toThrow("--accept no-backup");
+  await site.promote("no-backup");
+  const cluster = new TestCluster();
+  cluster.disks.set("b", site.disk);
+  const member = await cluster.start("b", rig.options, rig.deps);
+  await recover(member, { nodes: 1 });
+  expect(await counter(member)).toBe(1);
+  await member.node.close();
+});
+
+test("no other command uses the directory of a standby, nor it that of a node", async () => {
+  const { objects, rig, disk, node, site } = await twoSites();
+  const other = new SecondSite(objects.objects);
+  await expect(other.promote()).rejects.toThrow("STANDBY_NOT_FOUND");
+  other.disk = site.disk;
+  await expect(other.promote()).rejects.toThrow("STANDBY_RUNNING");
+  await site.stop();
+  await expect(rig.restore({}, site.disk)).rejects.toThrow("STANDBY_NOT_PROMOTED");
+  await expect(rig.openAlone(site.disk)).rejects.toThrow("STANDBY_NOT_PROMOTED");
+  await site.takeOverFrom(node);
+  for (other.disk of [disk, site.disk])
+    await expect(other.start().ended).rejects.toThrow("RESTORE_TARGET_NOT_EMPTY");
+});
+
+test("an unencrypted database in the place of the copy is not promoted", async () => {
+  const { node, site } = await twoSites();
+  await Promise.all([node.node.close(), site.stop()]);
+  const dataDir = "/data/standby/1";
+  removeTree(site.disk, dataDir);
+  const planted = await openTestNode(site.disk, { dataDir, encryption: "off", keks: [] });
+  await planted.node.close();
+  site.objects.fault = () => "down";
+  await expect(site.promote("no-backup")).rejects.toThrow("SIDECAR_TAMPERED");
+});
+
+/** Selects the operations on the marker, and a sample of the others. */
+function sample(every: number) {
+  let seen = 0;
+  return (_: string, path: string) => path === "/data/restoring" || ++seen % sized(every, 1) === 0;
+}
+
+test.for(["follows", "starts again"])("the power fails while a standby %s", async (how) => {
+  const { objects, node, site } = await twoSites();
+  await site.stop();
+  await count(node);
+  await untilState(node, await erase(node, "tenant:"), "expiring");
+  if (how === "starts again") await replicaOf(node).backup?.prune(Date.now());
+  await count(node);
+  await checkPowerCuts({
+    disk: site.disk,
+    at: sample(12),
+    async run(disk) {
+      site.disk = disk;
+      await site.start().reach(node);
+      await Promise.all([node.node.close(), site.stop()]);
+    },
+    async check(found) {
+      const isolated = new SecondSite(new Map());
+      isolated.disk = found.fork({ kind: "kept" });
+      await isolated.promote("no-backup");
+      expect([1, 2, 3]).toContain(await isolated.serving(counter));
+      const resumed = new SecondSite(objects.objects);
+      resumed.disk = found;
+      await resumed.promote();
+      expect(await resumed.serving(counter)).toBe(3);
+      if (how === "follows") expect(resumed.rig.warnings.join()).not.toContain("starting again");
+    },
+  });
+});
+
+test("after a power failure, a promotion is complete or can be repeated", async () => {
+  const { node, site } = await twoSites();
+  await node.node.close();
+  await site.stop();
+  site.objects.fault = () => "down";
+  const promote = (disk: MemoryDisk) => Object.assign(site, { disk }).promote("no-backup");
+  await checkPowerCuts({
+    disk: site.disk,
+    at: sample(15),
+    run: promote,
+    async check(found, { isDone }) {
+      site.disk = found;
+      if (!isDone && found.status("/data/restoring") !== null) await promote(found);
+      expect(found.list("/data")).not.toContain("standby");
+      expect(await site.serving(counter)).toBe(1);
+    },
+  });
+});

@@ -1,0 +1,38 @@
+/**
+ * The health checks and metrics of a standby. See docs/operations/second-site.md.
+ * @module
+ */
+import { Gauge, Registry } from "@prometheus-io/client";
+import type { StandbyStatus } from "../../node/standby/follow.ts";
+import type { Page, Pages } from "./pages.ts";
+
+/** The same limit as in the alert `StrongroomStandbyBehind`. */
+const lagMsMax = 60_000;
+
+export const isFollowing = ({ lagMs, problem }: StandbyStatus): boolean =>
+  problem === null && lagMs <= lagMsMax;
+
+const check = async (isOk: boolean): Promise<Page> => {
+  return { status: isOk ? 200 : 503, type: "text/plain", text: "" };
+};
+
+async function metricsOf({ lagMs, timeMs, index, problem }: StandbyStatus): Promise<Page> {
+  const all = new Registry();
+  const gauge = (name: string, help: string, ...labelNames: string[]) =>
+    new Gauge({ name: `strongroom_standby_${name}`, help, labelNames, registers: [all] });
+  gauge("lag_seconds", "How far the standby is behind its primary").set(lagMs / 1000);
+  gauge("timestamp_seconds", "The standby has every write up to this time").set(timeMs / 1000);
+  gauge("applied_index", "The last log entry that the standby has applied").set(index);
+  const stalled = gauge("stalled", "1 while it cannot continue, with the error code", "code");
+  if (problem !== null) stalled.set({ code: problem.code }, 1);
+  return { status: 200, type: all.contentType, text: await all.metrics() };
+}
+
+export function standbyPages(status: StandbyStatus): Pages {
+  return {
+    "/healthz": () => check(true),
+    "/readyz": () => check(isFollowing(status)),
+    "/leaderz": () => check(false),
+    "/metrics": () => metricsOf(status),
+  };
+}

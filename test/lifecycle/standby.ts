@@ -1,0 +1,83 @@
+/**
+ * A standby that runs through a whole walk. It is restarted only where
+ * docs/operations/second-site.md asks for that: for other KEKs, another destination or timeline.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { commandOf } from "../support/program.ts";
+import { adminOf, type Cluster, type Node } from "./cluster.ts";
+import type { Operator } from "./operator.ts";
+import { currentTimelines } from "./procedures/backup.ts";
+import { addOutsider } from "./procedures/copies.ts";
+import { marker } from "./site.ts";
+
+const healthPort = 11399;
+
+/** The number of keys, and the application's lists. */
+function dataOf(cluster: Cluster, node: Node): Promise<unknown[]> {
+  return cluster.session(node, async (client) => {
+    const keys = (await client.call("KEYS", `${marker}:list:*`)) as string[];
+    const lists = keys.sort().map((key) => client.call("LRANGE", key, 0, -1));
+    return Promise.all([client.call("DBSIZE"), ...lists]);
+  });
+}
+
+export class Standby {
+  private readonly cluster: Cluster;
+  private node: Node | null = null;
+  private timeline = "";
+  /** What the running process was started with. */
+  private settings = "";
+
+  constructor(cluster: Cluster) {
+    this.cluster = cluster;
+  }
+
+  /** Waits until the standby has all writes so far. It cannot follow several groups. */
+  async check(): Promise<void> {
+    const { cluster } = this;
+    const { site, groups } = cluster;
+    if (groups.length > 1) return;
+    const { appliedIndex } = (await adminOf(await cluster.leaderOf(groups[0])).status()).node;
+    const { host } = await this.followCurrent();
+    await site.eventually(`the standby has entry ${appliedIndex}`, async () => {
+      const metrics = await (await fetch(`http://${host}:${healthPort}/metrics`)).text();
+      const index = Number(/^strongroom_standby_applied_index (\d+)/m.exec(metrics)?.[1]);
+      assert(index >= appliedIndex && !metrics.includes("{code="), metrics.replace(/#.*\n/g, ""));
+    });
+  }
+
+  private async followCurrent(): Promise<Node> {
+    const { cluster } = this;
+    this.node ??= addOutsider(cluster, { isSingleNode: true });
+    const { name, host, config, dataDir } = this.node;
+    [this.timeline] = await currentTimelines(cluster);
+    const settings = [this.timeline, cluster.backup, ...cluster.keks].join();
+    if (settings === this.settings) return this.node;
+    this.settings = settings;
+    await cluster.site.stop(name, "SIGKILL");
+    cluster.configure(this.node);
+    const health = `--health-bind ${host} --health-port ${healthPort} --health-metrics yes`;
+    const line = `backup restore --follow --timeline ${this.timeline} ${health}`;
+    cluster.site.start(
+      name,
+      commandOf([...line.split(" "), "--config", config, "--data-dir", dataDir]),
+    );
+    return this.node;
+  }
+
+  /** Promotes the standby beside the cluster, and compares their data. It ends the writes. */
+  async promote(operator: Operator): Promise<void> {
+    const { cluster, node: at } = this;
+    if (at === null || cluster.groups.length > 1) return;
+    await operator.writer.stop();
+    await this.check();
+    await cluster.stop(at);
+    const flags = `--accept live-primary --timeline ${this.timeline} --data-dir ${at.dataDir}`;
+    await operator.run(`backup restore --promote ${flags}`, { at, offline: true });
+    cluster.authority.issue(at.name, { host: at.host });
+    await cluster.start([at]);
+    const leader = await cluster.leaderOf(cluster.groups[0]);
+    assert.deepEqual(await dataOf(cluster, at), await dataOf(cluster, leader));
+  }
+}
