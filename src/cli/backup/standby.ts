@@ -35,9 +35,9 @@ function reporterOf(logger: Logger, follower: Follower): () => void {
   let last = "";
   return () => {
     const { status } = follower;
-    const { problem, timeMs } = status;
+    const { problem, isStarting } = status;
     const state = problem?.code ?? (isFollowing(status) ? "following" : "behind");
-    if (state === last || (problem === null && timeMs === 0)) return;
+    if (state === last || (problem === null && isStarting)) return;
     last = state;
     const fields = fieldsOf(status);
     if (problem !== null) logger.error(fields, `the standby is waiting: ${problem.explain()}`);

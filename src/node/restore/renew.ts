@@ -95,6 +95,8 @@ async function renewKeys(replica: Replica, cut: Renewal): Promise<void> {
 /** On return, all data is in the store. @throws KEK_*, STORE_*, LOG_*. */
 export async function renew(replica: Replica, cut: Renewal): Promise<void> {
   const { flusher, store, log } = replica;
+  // The purges would otherwise wait for the slow re-encryption that follows a rotation.
+  store.compactor.serveRequestsOnly();
   await lead(replica);
   // This write also commits the current time, so that the next start accepts the clock.
   const { timeline, index, timeMs } = cut;

@@ -38,6 +38,8 @@ export interface StandbyStatus {
   readonly timeMs: number;
   /** The age of `timeMs`, less the usual pause of an idle primary. Infinite if it is unknown. */
   readonly lagMs: number;
+  /** True until it has applied the records that existed at its start. */
+  readonly isStarting: boolean;
   /** Why it cannot continue, or null. */
   readonly problem: StrongroomError | null;
 }
@@ -46,6 +48,7 @@ export class Follower {
   private readonly request: StandbyRequest;
   private readonly deps: RestoreDeps;
   private standby: Standby | null = null;
+  private isStarting = true;
   /** A problem ends when the standby gets past the record at which it occurred. */
   private stall: {
     readonly problem: StrongroomError;
@@ -58,16 +61,17 @@ export class Follower {
   }
 
   get status(): StandbyStatus {
-    const { standby, stall } = this;
+    const { standby, stall, isStarting } = this;
     const { position, index = 0 } = standby ?? {};
     const timeline = standby?.directory.marker?.timeline ?? "";
     const problem = stall !== null && stall.record === position?.record ? stall.problem : null;
-    if (!standby || !position) return { timeline, index, timeMs: 0, lagMs: Infinity, problem };
+    if (!standby || !position)
+      return { timeline, index, timeMs: 0, lagMs: Infinity, isStarting, problem };
     const { timeMs, isIdle } = position;
     // The silence counts even if this machine's clock is behind the primary's.
     const ageMs = Math.max(standby.clock.nowMs() - timeMs, standby.silentMs);
     const lagMs = Math.max(0, ageMs - (isIdle ? idleMsMax : 0));
-    return { timeline, index, timeMs, lagMs, problem };
+    return { timeline, index, timeMs, lagMs, isStarting, problem };
   }
 
   /**
@@ -105,6 +109,7 @@ export class Follower {
         throw problem;
       const record = standby.position?.record;
       this.stall = problem ? { problem, record } : null;
+      this.isStarting &&= standby.copy === null;
       await this.poll(standby);
       if (!problem || standby.position?.record !== record) failures = 1;
       await scheduler.delay(standby.copy === null ? backoff(failures) : 0, signal);

@@ -9,8 +9,8 @@ import type { Page, Pages } from "./pages.ts";
 /** The same limit as in the alert `StrongroomStandbyBehind`. */
 const lagMsMax = 60_000;
 
-export const isFollowing = ({ lagMs, problem }: StandbyStatus): boolean =>
-  problem === null && lagMs <= lagMsMax;
+export const isFollowing = ({ lagMs, isStarting, problem }: StandbyStatus): boolean =>
+  !isStarting && problem === null && lagMs <= lagMsMax;
 
 const check = async (isOk: boolean): Promise<Page> => {
   return { status: isOk ? 200 : 503, type: "text/plain", text: "" };

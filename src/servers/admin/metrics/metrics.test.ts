@@ -86,7 +86,14 @@ test("metrics: counters, and only counters, end in _total", async () => {
 });
 
 test("metrics: all metrics in alerts and panels exist", async () => {
-  const standby = standbyPages({ timeline: "", index: 0, timeMs: 0, lagMs: 0, problem: null });
+  const standby = standbyPages({
+    timeline: "",
+    index: 0,
+    timeMs: 0,
+    lagMs: 0,
+    isStarting: true,
+    problem: null,
+  });
   const pages = `${await scrape()}${(await standby["/metrics"]()).text}`;
   const exported = new Set(
     [...pages.matchAll(/^# TYPE (\S+) (\S+)$/gm)].flatMap(([, name, type]) =>

@@ -100,7 +100,7 @@ export class Compactor {
   private hasDropped = false;
   /** The newest active key for which `flushDeletions` has resolved. */
   private flushedFor = -1;
-  private readonly options: CompactorOptions;
+  private options: CompactorOptions;
   private readonly input: CompactionInput;
   private readonly parts: StoreParts;
   private readonly rotate: () => Promise<void>;
@@ -143,6 +143,12 @@ export class Compactor {
     if (shortage === null) return;
     this.wasFull = true;
     this.wake();
+  }
+
+  /** From now on, does only the work that it is asked for, and does not limit its rate. */
+  serveRequestsOnly(): void {
+    const rates = { bytesPerSecond: Infinity, backgroundBytesPerSecond: Infinity };
+    this.options = { ...this.options, ...rates, automatic: false };
   }
 
   /** Checks for work after a change in the store. */
