@@ -38,7 +38,7 @@ groups:
           summary: 'The node refuses writes: {{ $labels.code }}'
           description: '`strongroom status` shows the reason. Free disk space, free space in etcd, or after `date` showed the right time run `redis-cli CONFIG SET clock trusted`. See docs/operations/troubleshooting.md'
       - alert: StrongroomMissing
-        expr: 'absent(strongroom_info)'
+        expr: 'absent(strongroom_info or strongroom_standby_lag_seconds)'
         for: 2m
         labels:
           severity: critical

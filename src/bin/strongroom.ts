@@ -292,6 +292,7 @@ for (const name of ["SIGTERM", "SIGINT", "SIGHUP"] as const)
     // As in Redis, SIGHUP never stops a node, because the terminal that started it may be closed.
     // Node.js does not honor nohup, so this listener must be installed from the start.
     if (serves && name === "SIGHUP") reload();
+    else if (name === "SIGHUP" && stop.onHangup !== null) stop.onHangup();
     else if (stop.catchesSignals) stop.request({ kind: "signal", name });
     else exitNow(128 + constants.signals[name]);
   });

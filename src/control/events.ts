@@ -85,6 +85,11 @@ export function keksOfRewrap(detail: string): string[] {
   return ids.filter((id) => id !== "" && !id.endsWith("…"));
 }
 
+/** True if `keksOfRewrap` includes this KEK, or may lack it because the detail was truncated. */
+export function mayConcernKek(detail: string, kekId: string): boolean {
+  return detail.endsWith("…") || keksOfRewrap(detail).includes(kekId);
+}
+
 /** The KEK that a rewrap added, read from the event's detail. Its wrapped key is the last one. */
 export function newestKek(detail: string): string {
   const [after = ""] = detail.slice(rewrapped.length).split(rewrappedFrom);

@@ -55,6 +55,8 @@ test("standby: it survives SIGKILL, and takes over from a killed primary", {
   const health = ["--health-bind", "127.0.0.1", "--health-port", `${port}`];
   const resumed = restore(standby, "--follow", ...health, "--health-metrics", "yes");
   await resumed.untilPrinted("the standby is following");
+  resumed.signal("SIGHUP");
+  expect((await standby.run("status")).output).toContain("STANDBY_NOT_PROMOTED");
   const get = (path: string) => fetch(`http://127.0.0.1:${port}/${path}`);
   expect([(await get("readyz")).status, (await get("leaderz")).status]).toEqual([200, 503]);
   const required = acknowledged;

@@ -11,7 +11,8 @@ import { cutFromIn } from "../../formats/codec/control.ts";
 import type { TimelineReader } from "./timeline.ts";
 
 /** The keys and entries that one record adds. */
-export interface EntryBatch extends Pick<Progress, "timeMs" | "sessions"> {
+export interface EntryBatch
+  extends Pick<Progress, "timeMs" | "sessions" | "lastIndex" | "logDigest"> {
   /** The record's number. */
   readonly number: number;
   /** The node that wrote the following records, if this one starts a writer epoch. */
@@ -44,7 +45,7 @@ export async function* entryBatches(
 ): AsyncGenerator<EntryBatch> {
   let applied = index;
   for await (const { header, content } of reader.records(first, last)) {
-    const { timeMs, sessions, lastIndex } = content;
+    const { timeMs, sessions, lastIndex, logDigest } = content;
     const count = content.kind === "entries" ? content.count : 0;
     if (lastIndex - count > applied) return;
     const hasNew = content.kind === "entries" && lastIndex > applied;
@@ -52,7 +53,8 @@ export async function* entryBatches(
     const entries = all.slice(all.length - (lastIndex - applied));
     const { keys, author } = content.kind === "writer-epoch" ? content : { keys: [], author: null };
     const dropped = droppedIn(entries);
-    yield { number: header.number, timeMs, sessions, author, keys, entries, dropped };
+    const { number } = header;
+    yield { number, timeMs, sessions, lastIndex, logDigest, author, keys, entries, dropped };
     if (all.length > 0) detachBuffer(all[0].entry);
     applied = Math.max(applied, lastIndex);
   }

@@ -167,7 +167,7 @@ export class TimelineReader {
       return objectError("BACKUP_OBJECT_MISSING", `${prefix}*`, `${prefix}*, the key of ${name}`);
     // The id comes from the destination, so it is not trusted.
     const wrappedKeys = keys.map(
-      (one) => `${one.name} by ${printable(one.object?.wrap.kekId ?? "")}`,
+      (one) => `${printable(one.object?.wrap.kekId ?? "")} in ${one.name}`,
     );
     return objectError(
       "KEK_WRONG",

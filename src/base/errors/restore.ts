@@ -172,8 +172,8 @@ export const restoreErrors = {
     what: "the directory has no standby that this command can continue",
     kept: "nothing was changed",
     todo:
-      "check --data-dir; without a standby, restore into a new directory with `strongroom " +
-      "backup restore`",
+      "check --data-dir, and start a node if it has already been promoted; without a standby, " +
+      "restore into a new directory with `strongroom backup restore`",
   },
   STANDBY_SEVERAL_GROUPS: {
     retryable: false,
@@ -194,6 +194,26 @@ export const restoreErrors = {
     todo:
       "find out with `strongroom backup list` which one is the real database, and repeat the " +
       "command with its id as --timeline",
+  },
+  STANDBY_PROMOTION_REFUSED: {
+    retryable: false,
+    what: "the promotion could lose writes or undo an erasure",
+    kept: "the standby is intact, and --follow continues it",
+    todo: "remove the cause or accept it, as docs/operations/second-site.md describes",
+  },
+  STANDBY_KEK_REMOVED: {
+    retryable: false,
+    what: "the primary has removed a KEK that the standby is configured with",
+    kept: "the standby keeps its data",
+    todo: "replace it in the standby's settings with a current KEK, and repeat the command",
+  },
+  STANDBY_AHEAD: {
+    retryable: false,
+    what: "the standby has later log entries than the backup, which has lost its newest records",
+    kept: "the standby keeps its data until the backup has passed it",
+    todo:
+      "if the primary has been rolled back too, promote the standby to keep those writes, or " +
+      "start one in a new directory",
   },
   STANDBY_DIVERGED: {
     retryable: false,

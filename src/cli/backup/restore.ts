@@ -214,8 +214,9 @@ export function printRestored(
   session: Session,
   groups: readonly (RestoredGroup & { readonly time: string })[],
   state: readonly string[],
+  advice = adviceFor(session, groups, session.options.cluster === true),
 ): void {
-  const { context, options, source, kekSet } = session;
+  const { context, source, kekSet } = session;
   if (groups.some(({ time }) => Date.parse(time) - context.clock.nowMs() > clockStepMsMax))
     source.warn("this machine's clock is behind the backup, so a node here would refuse writes");
   source.warn(
@@ -228,7 +229,7 @@ export function printRestored(
     ...groups.map(({ dataDir, keys }) => `restored ${keys} keys into ${dataDir}`),
     `only these KEKs open the data: ${kekIds.join(", ")}`,
     "Before you give this copy to others, see docs/operations/restore.md#what-a-copy-shares.",
-    ...adviceFor(session, groups, options.cluster === true),
+    ...advice,
   ]);
 }
 

@@ -15,6 +15,11 @@ import { erasureChoicesOf, partsOf, printRestored, requireOutside } from "./rest
 import { listOf, type Session } from "./session.ts";
 
 const reportEveryMs = 250;
+const nextSteps = [
+  "In a failover, set `backup` to a destination that this site may write to, and start the",
+  "database with `strongroom serve` or `strongroom cluster init`. Keep clients off the old site.",
+  "In a drill, start it without `backup`. See docs/operations/second-site.md.",
+];
 
 function requestOf(session: Session) {
   const { context, options, settings, source } = session;
@@ -56,6 +61,7 @@ export async function followCommand(session: Session): Promise<number> {
   const logger = openLogger(settings["log-level"]);
   const { deps } = partsOf(session);
   const warn = (text: string): void => logger.warn(text);
+  session.stop.onHangup = () => warn("a standby ignores SIGHUP; restart it to change its settings");
   const source = { ...deps.source, warn, notify: warn };
   const follower = new Follower(requestOf(session), { ...deps, source });
   const pages = () => standbyPages(follower.status);
@@ -82,14 +88,11 @@ export async function promoteCommand(session: Session): Promise<number> {
   };
   const { timeMs, lastWriteMs, ...restored } = await promote(request, partsOf(session).deps);
   const group = { ...restored, time: renderMs(timeMs), lastWrite: renderMs(lastWriteMs) };
-  printRestored(
-    session,
-    [group],
-    [
-      `promoted the standby of timeline ${group.timeline} at entry ${group.index}`,
-      `last write:     ${group.lastWrite}`,
-      `complete until: ${group.time}`,
-    ],
-  );
+  const state = [
+    `promoted the standby of timeline ${group.timeline} at entry ${group.index}`,
+    `last write:     ${group.lastWrite}`,
+    `complete until: ${group.time}`,
+  ];
+  printRestored(session, [group], state, request.cluster ? undefined : nextSteps);
   return 0;
 }

@@ -14,6 +14,8 @@ export class StopRequest {
   #reason: StopReason | null = null;
   #catchesSignals = false;
   #resolve: (reason: StopReason) => void = () => {};
+  /** If set, SIGHUP calls this instead of stopping the command. */
+  onHangup: (() => void) | null = null;
   /** Resolves with the reason for the first stop request. */
   readonly requested: Promise<StopReason>;
 

@@ -183,7 +183,8 @@ export async function applyEntry(
   try {
     await applier.replay(index, entry, skips.get(index), dropped.has(index));
   } catch (error) {
-    throw applier.halt(error as Error);
+    const { code, detail } = applier.halt(error as Error);
+    throw new StrongroomError(code, `entry ${index}: ${detail}`, { cause: error });
   }
   // A crash must not leave a segment under a key that the store's last commit does not have.
   const hasRotated = change !== null && !storageKeys.isRegistered(storageKeys.needed);

@@ -12,7 +12,7 @@
  * @module
  */
 import { addKeys, type EntryBatch, entryBatches } from "../../backup/read/history.ts";
-import { checkSignal, withRetries } from "../../backup/read/source.ts";
+import { checkSignal, numbers, orCorruption, withRetries } from "../../backup/read/source.ts";
 import type { Survey } from "../../backup/read/survey.ts";
 import { type OpenedRecord, TimelineReader } from "../../backup/read/timeline.ts";
 import { readTimelineRow } from "../../backup/timeline-row.ts";
@@ -25,6 +25,7 @@ import { macSource } from "../../control/macs.ts";
 import { Keystore } from "../../crypto/keystore.ts";
 import { recordName, type TimelineName } from "../../formats/backup/names.ts";
 import { keyChangeIn, type Skip } from "../../formats/codec/key-change.ts";
+import type { WrappedKey } from "../../formats/codec/wrapped-keys.ts";
 import { eraseRecords } from "../../key-management/erasure/restored.ts";
 import { purgeRemovedWrappedKeys } from "../../key-management/removed-wrapped-keys.ts";
 import { purgeRetiredKeys } from "../../key-management/retirement.ts";
@@ -42,6 +43,8 @@ const logStart = 2 ** 52;
 const tickMs = 100;
 /** While records keep coming, each read asks for twice as many, up to this number. */
 const recordsMax = 256;
+/** How far to look for a readable record after an unreadable one. */
+const holeMax = 64;
 /** Faster than an erasure, so that little is left to do when the primary retires the key. */
 const rewriteBytesPerSecond = 32 << 20;
 
@@ -54,6 +57,11 @@ export interface Position {
   readonly isIdle: boolean;
 }
 
+type RecordEnd = Pick<EntryBatch, "timeMs" | "lastIndex" | "logDigest">;
+
+const countOf = ({ content }: OpenedRecord): number =>
+  content.kind === "entries" ? content.count : 0;
+
 /** @throws STANDBY_SEVERAL_GROUPS unless the group has all slots, and is not giving any away. */
 export function requireAllSlots(rows: ReadonlyMap<string, string>): void {
   const state = new SlotState(rows);
@@ -65,6 +73,10 @@ export class Copy {
   readonly replica: Replica;
   /** Null until it has been found in the backup. */
   position: Position | null = null;
+  /** The entry after this index is expected to fail, which would discard all unflushed ones. */
+  flushAt = 0;
+  /** True if the reader must forget its keys, which it otherwise keeps until it is closed. */
+  private hasStaleKeys = false;
   private readonly reader: TimelineReader;
   /** The first one closes the keystore, and the others stop the replica. */
   private readonly closers: Close[];
@@ -126,34 +138,71 @@ export class Copy {
    */
   async catchUp(last: number, advanced: (position: Position) => void): Promise<void> {
     const { reader } = this;
-    let hasStaleKeys = false;
     try {
       this.requireIntact();
       await this.followKeyring();
-      this.position ??= await this.findPosition();
-      advanced(this.position);
-      for (let count = 1; this.position.record < last; count = Math.min(2 * count, recordsMax)) {
-        const first: number = this.position.record + 1;
-        const end = Math.min(first + count - 1, last);
-        for await (const batch of entryBatches(reader, this.index, first, end)) {
-          const { number, timeMs, entries, keys } = batch;
-          hasStaleKeys ||= keys.length > 0;
-          await this.apply(batch);
-          this.position = { record: number, timeMs, isIdle: entries.length === 0 };
-          advanced(this.position);
-        }
-        if (this.position.record < end)
-          throw new StrongroomError("BACKUP_GAP", `after entry ${this.index}`);
+      // The destination may have been rolled back.
+      if (this.position === null || this.position.record > last) await this.findPosition();
+      for (;;) {
+        const error = await orCorruption(this.applyUpTo(last, advanced));
+        if (error === undefined) return;
+        if (last === Infinity || !(await this.stepOverHole(last))) throw error;
       }
     } catch (error) {
       // The reader also remembers a key object as missing, although it may only be late.
       const next = recordName(reader.name, (this.position?.record ?? 0) + 1);
-      hasStaleKeys ||=
+      this.hasStaleKeys ||=
         !isStrongroomError(error, "BACKUP_OBJECT_MISSING") || error.facts.object !== next;
+      // The same number may belong to a later record after a rollback.
+      if (isStrongroomError(error, "BACKUP_GAP") && last !== Infinity) this.position = null;
       throw error;
     } finally {
-      if (hasStaleKeys) await reader.close();
+      if (this.hasStaleKeys) await reader.close();
+      this.hasStaleKeys = false;
     }
+  }
+
+  private async applyUpTo(last: number, advanced: (position: Position) => void): Promise<void> {
+    let position = this.position as Position;
+    advanced(position);
+    for (let count = 1; position.record < last; count = Math.min(2 * count, recordsMax)) {
+      const end = Math.min(position.record + count, last);
+      for await (const batch of entryBatches(this.reader, this.index, position.record + 1, end)) {
+        await this.apply(batch);
+        position = this.moveTo(batch.number, batch, batch.entries.length === 0);
+        advanced(position);
+      }
+      if (position.record < end)
+        throw new StrongroomError("BACKUP_GAP", `after entry ${this.index}`);
+    }
+  }
+
+  /**
+   * A record vouches for its time only if it ends with the copy's last entry. An earlier one may be
+   * from another history, which a primary has begun after it was rolled back with its backup.
+   * @throws STANDBY_DIVERGED.
+   */
+  private moveTo(record: number, end: RecordEnd | null, isIdle: boolean): Position {
+    const { control, machine } = this.replica;
+    const isCurrent = end?.lastIndex === this.index;
+    if (isCurrent && !equalBytes(end.logDigest, control.logDigest) && !this.skips.has(this.index))
+      throw new StrongroomError("STANDBY_DIVERGED", `at or before entry ${this.index}`);
+    this.position = { record, timeMs: isCurrent ? end.timeMs : machine.timeMs, isIdle };
+    return this.position;
+  }
+
+  /** @returns true if the unreadable records that follow had no entry that the copy lacks. */
+  private async stepOverHole(last: number): Promise<boolean> {
+    const position = this.position as Position;
+    for (const number of numbers(position.record + 2, Math.min(position.record + holeMax, last))) {
+      const next = await orUnreadable(this.reader.record(number));
+      if (next === null) continue;
+      if (next.content.lastIndex - countOf(next) > this.index) return false;
+      await this.addKeysFor(next);
+      this.position = { ...position, record: number - 1 };
+      return true;
+    }
+    return false;
   }
 
   private requireIntact(): void {
@@ -164,28 +213,34 @@ export class Copy {
   }
 
   /** An exponential search, which starts at the writer epoch that the data itself has recorded. */
-  private async findPosition(): Promise<Position> {
+  private async findPosition(): Promise<void> {
     const { reader, replica, index } = this;
     const row = readTimelineRow(replica);
-    const diverged = new StrongroomError("STANDBY_DIVERGED", `at or before entry ${index}`);
-    if (typeof row === "string" || row.timeline !== reader.name.timeline) throw diverged;
-    let found: OpenedRecord = await reader.record(row.writerEpoch);
+    if (typeof row === "string" || row.timeline !== reader.name.timeline)
+      throw new StrongroomError("STANDBY_DIVERGED", "its data is from another timeline");
+    let found: OpenedRecord | null = null;
+    let number = row.writerEpoch - 1;
     for (let step = 1, factor = 2; step >= 1; step *= factor) {
-      const later = await orUnreadable(reader.record(found.header.number + step));
-      if (later !== null && later.content.lastIndex <= index) found = later;
-      else factor = 1 / 2;
+      const later = await orUnreadable(reader.record(number + step));
+      if (later === null || later.content.lastIndex > index) factor = 1 / 2;
+      else {
+        found = later;
+        number += step;
+      }
     }
-    const { header, content } = found;
-    if (content.lastIndex === index && !equalBytes(content.logDigest, replica.control.logDigest))
-      throw diverged;
-    const { content: epoch } = await reader.record(header.writerEpoch);
-    if (epoch.kind === "writer-epoch") this.addKeys(epoch.keys);
-    const isIdle = content.kind !== "entries" || content.count === 0;
-    return { record: header.number, timeMs: content.timeMs, isIdle };
+    if (found !== null) await this.addKeysFor(found);
+    this.moveTo(number, found?.content ?? null, found !== null && countOf(found) === 0);
+  }
+
+  /** If the writer epoch is unreadable, the replica unwraps new keys with a KEK, as a node does. */
+  private async addKeysFor({ header }: OpenedRecord): Promise<void> {
+    const epoch = (await orUnreadable(this.reader.record(header.writerEpoch)))?.content;
+    if (epoch?.kind === "writer-epoch") this.addKeys(epoch.keys);
   }
 
   private addKeys(keys: EntryBatch["keys"]): void {
     const { node, control } = this.replica;
+    this.hasStaleKeys ||= keys.length > 0;
     addKeys(node.keystore, keys);
     for (const { keyId } of keys)
       if (control.keys.get(keyId)?.state === "retired") node.keystore.drop(keyId);
@@ -203,6 +258,8 @@ export class Copy {
     }
     for (const shipped of entries) {
       requireAllSlots(replica.engine.slots.rows);
+      this.requireOwnKek(shipped.entry);
+      if (this.index === this.flushAt) await replica.flusher.flush();
       await this.followErasure();
       await applyEntry(replica, shipped, skips, dropped);
     }
@@ -210,6 +267,17 @@ export class Copy {
     // Yield to the event loop so that the flusher can make progress.
     await replica.node.scheduler.yieldNow();
     checkSignal(this.reader.source);
+  }
+
+  /** @throws STANDBY_KEK_REMOVED for an entry after which no KEK here would open the copy. */
+  private requireOwnKek(entry: Buffer): void {
+    const { control, node } = this.replica;
+    const change = keyChangeIn(entry);
+    if (change?.kind !== "rewrap") return;
+    const isOwn = ({ kekId }: WrappedKey) => node.kekSet.keks.some(({ id }) => id === kekId);
+    const own = control.keys.get(change.keyId)?.wrappedKeys.find(isOwn);
+    if (own !== undefined && !change.wrappedKeys.some(isOwn))
+      throw new StrongroomError("STANDBY_KEK_REMOVED", own.kekId);
   }
 
   /** Does what the leader asks of each node during a cycle. See `erasure/cycle.ts`. */

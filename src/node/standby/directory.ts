@@ -39,6 +39,9 @@ export interface Marker extends TimelineName {
   readonly promoted?: Promoted;
 }
 
+/** A base backup has no hint files, which add up to a quarter to the size of the segments. */
+const sizeWithHints = 1.25;
+
 function readMarker(disk: Disk, path: string): Marker | null {
   if (!isStandby(disk, path)) return null;
   try {
@@ -97,6 +100,16 @@ export class StandbyDirectory implements Disposable {
 
   pathOf(copy: number): string {
     return `${this.path}/${folders.standby}/${copy}`;
+  }
+
+  /** A full disk would prevent a promotion. @throws STORE_DISK_FULL. */
+  requireRoomFor(baseBytes: number): void {
+    const { disk, downloads } = this;
+    const sizes = disk
+      .list(downloads)
+      .map((name) => disk.status(`${downloads}/${name}`)?.bytes ?? 0);
+    const roomBytes = sizes.reduce((sum, bytes) => sum + bytes, disk.freeBytes(this.path));
+    if (roomBytes < baseBytes * sizeWithHints) throw new StrongroomError("STORE_DISK_FULL");
   }
 
   /** Whatever the marker refers to must already be durable. */

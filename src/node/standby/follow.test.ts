@@ -6,6 +6,7 @@ import { thisBuild } from "../../base/feature-level.ts";
 import { parseSlots } from "../../base/slots.ts";
 import { OwnSide } from "../../cluster/slots/group-side.ts";
 import { leaderOf, TestCluster } from "../../cluster/testing/nodes.ts";
+import { controlTables, keyringKey } from "../../control/records.ts";
 import { certified, erase, eraseNow, untilState } from "../../key-management/testing/erasing.ts";
 import { chooser } from "../../platform/testing/chooser.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
@@ -120,6 +121,34 @@ describe("the primary's history", slow, () => {
     await site.reach(node);
     await site.takeOverFrom(node);
   });
+
+  test.for(["retire", "remove", "erase"])(
+    "%s leaves no trace between live records",
+    async (what) => {
+      const { node, site } = await twoSites(undefined, { keks: ["test:a", "test:b"] });
+      const { control, erasures } = replicaOf(node);
+      const write = async (prefix: string) => {
+        for (let n = 0; n < 20; n++)
+          await node.run("mset", `${prefix}${n}`, "v".repeat(20_000), `gone:${n}`, "v");
+      };
+      await site.stop();
+      await write("a");
+      const id = control.active("log")?.id ?? 0;
+      await node.node.rotate("log");
+      await write("b");
+      await site.start().reach(node);
+      if (what === "retire") await node.node.keys.retire(fresh(), id);
+      if (what === "remove") await node.node.keys.removeKek(fresh(), "test:b");
+      if (what === "erase") await untilState(node, await erase(node, "gone:"), "expiring");
+      await site.reach(node);
+      const { compactor } = site.replica.store;
+      expect(
+        compactor.olderControls([{ table: controlTables.keyring, key: keyringKey(id) }]),
+      ).toEqual([]);
+      expect(await compactor.clearTombstones(BigInt(erasures.get("cycle")?.commitTs ?? 0))).toBe(0);
+      await Promise.all([node.node.close(), site.stop()]);
+    },
+  );
 
   test("a standby stops before slots leave, and a new one is refused", async () => {
     const objects = new MemoryObjects();

@@ -121,7 +121,8 @@ export class Follower {
     await using timelines = new Timelines(this.deps.source);
     const overview = await standby.orProblem(standby.overview(timelines));
     // The records before an unreadable head may be readable.
-    if (overview instanceof StrongroomError && standby.copy === null) await standby.catchUp(0);
+    if (overview instanceof StrongroomError && standby.copy === null)
+      await standby.orProblem(standby.open());
     const problem =
       overview instanceof StrongroomError
         ? overview

@@ -2,16 +2,19 @@
 // failure harms the standby.
 // @module-tag virtual-time
 // @module-tag slow
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { recover, TestCluster } from "../../cluster/testing/nodes.ts";
-import { erase, untilState } from "../../key-management/testing/erasing.ts";
+import { erase, shiftedClock, untilState } from "../../key-management/testing/erasing.ts";
+import { throwBug } from "../../platform/testing/bug.ts";
 import { checkPowerCuts } from "../../platform/testing/durability.ts";
 import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
 import { sized } from "../../platform/testing/sized.ts";
 import { pause } from "../../platform/testing/wait.ts";
 import { removeTree } from "../restore/new-directory.ts";
-import { replicaOf, shipped } from "../restore/testing/rig.ts";
-import { openTestNode } from "../testing/harness.ts";
+import { BackupRig, replicaOf, shipped } from "../restore/testing/rig.ts";
+import { fresh, openTestNode } from "../testing/harness.ts";
+import { poisonAppend, poisonKey } from "../testing/poison.ts";
 import { count, counter, loseHead, SecondSite, twoSites } from "./testing/site.ts";
 
 test("a promotion is refused while the primary writes, even if it is idle", async () => {
@@ -157,4 +160,111 @@ test("after a power failure, a promotion is complete or can be repeated", async 
       expect(await site.serving(counter)).toBe(1);
     },
   });
+});
+
+test.for([false, true])(
+  "a removed KEK is not brought back (it was the only one: %s)",
+  async (isOnly) => {
+    const keks = ["test:a", "test:b"];
+    const { objects, node, site } = await twoSites(undefined, { keks });
+    await site.stop();
+    // The deletion of the old backup keys has not been replicated yet.
+    const before = [...objects.objects];
+    await node.node.keys.removeKek(fresh(), "test:a");
+    await count(node);
+    await node.node.close();
+    for (const [name, bytes] of before) objects.objects.set(name, bytes);
+    if (isOnly) {
+      await site.start().untilProblem("KEK_WRONG");
+      await pause(2000);
+      await site.promote("no-backup");
+    } else {
+      site.rig.keks = keks;
+      await expect(site.promote()).rejects.toThrow("STANDBY_KEK_REMOVED");
+      site.rig.keks = ["test:b", "test:c"];
+      await site.promote();
+    }
+    expect(await site.serving(counter)).toBe(isOnly ? 1 : 2);
+  },
+);
+
+test("lost records do not matter if the standby lacks none of their entries", async () => {
+  const { objects, node, site } = await twoSites();
+  await count(node);
+  await site.reach(node);
+  await site.stop();
+  loseHead(objects);
+  await pause(5000);
+  loseHead(objects);
+  await count(node, 2);
+  await site.takeOverFrom(node);
+});
+
+test("a primary that is rolled back with its backup does not look followed", async () => {
+  const { objects, disk, node, site } = await twoSites();
+  const oldDisk = disk.fork({ kind: "kept" });
+  const oldObjects = [...objects.objects];
+  await count(node, 8);
+  await site.reach(node);
+  objects.fault = () => "down";
+  await node.node.close();
+  objects.objects.clear();
+  for (const [name, bytes] of oldObjects) objects.objects.set(name, bytes);
+  const again = await new BackupRig(new MemoryObjects(objects.objects)).open(oldDisk);
+  await site.until(({ lagMs = 0 }) => lagMs > 30_000);
+  await expect(site.promote("live-primary")).rejects.toThrow(/STANDBY_AHEAD.*older-state/);
+  site.start();
+  await count(again, 10);
+  await site.reach(again);
+  await site.takeOverFrom(again);
+});
+
+test("a failed change to another timeline keeps the copy", async () => {
+  const { objects, rig, node, site } = await twoSites();
+  const other = await rig.open(await rig.restore());
+  const { timeline = "" } = other.node.status().backup ?? {};
+  await count(other);
+  await other.run("mset", ...["a", "b"].flatMap((key) => [key, Buffer.alloc(600_000, key)]));
+  await Promise.all([other.node.close(), site.stop()]);
+  for (const { name } of await objects.list(`0/${timeline}/entries/`)) await objects.delete(name);
+  site.request = { timeline };
+  await expect(site.promote()).rejects.toThrow("BACKUP_OBJECT_MISSING");
+  expect(site.copy).toBe(1);
+  await node.node.close();
+});
+
+test("the writes before an entry that fails on the standby are kept", async () => {
+  const { node, site } = await twoSites();
+  await site.stop();
+  await Promise.all([node.run("incr", "n"), pause(100)]);
+  await node.run("append", poisonKey, "x");
+  await node.node.close();
+  using _ = poisonAppend(() => throwBug("poison"));
+  await expect(site.promote()).rejects.toThrow(/entry \d+: a bug.*older-state/);
+  await site.promote("older-state");
+  expect(await site.serving(counter)).toBe(2);
+});
+
+test("a base backup that does not fit is not downloaded", async () => {
+  const { node, site } = await twoSites();
+  await site.stop();
+  await count(node);
+  await replicaOf(node).backup?.prune(Date.now());
+  await node.node.close();
+  using _ = vi.spyOn(site.disk, "freeBytes").mockReturnValue(100);
+  await site.start().untilProblem("RESTORE_WRITE_FAILED");
+  expect(site.disk.list("/data/downloaded")).toEqual([]);
+  await expect(site.promote()).rejects.toThrow(/ENOSPC.*older-state/);
+  await site.promote("older-state");
+});
+
+test("a clock that is far ahead needs consent", async () => {
+  const { node, site } = await twoSites();
+  const { shift, clock } = shiftedClock();
+  await node.node.close();
+  site.deps = { clock };
+  shift.ms = 36 * 86_400_000;
+  await expect(site.promote()).rejects.toThrow(/clock.*older-state/);
+  shift.ms = 34 * 86_400_000;
+  await site.promote();
 });

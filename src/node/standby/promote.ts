@@ -12,12 +12,17 @@ import { type ErasureChoices, erasuresFor } from "../../backup/read/erasures.ts"
 import { type ExpectedHead, requireHead } from "../../backup/read/expected-head.ts";
 import { type Overview, renderMs } from "../../backup/read/overview.ts";
 import { checkErasuresKnown } from "../../backup/read/plan.ts";
-import { checkSignal } from "../../backup/read/source.ts";
+import { type BackupSource, checkSignal } from "../../backup/read/source.ts";
 import { type OpenedRecord, type TimelineReader, Timelines } from "../../backup/read/timeline.ts";
 import { pollMs, watchMs } from "../../backup/write/old-timelines.ts";
-import { StrongroomError } from "../../base/errors.ts";
-import { isStandby, keyringGroup } from "../../replica/api/data-directory.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { Disk } from "../../base/ports.ts";
+import { mayConcernKek } from "../../control/events.ts";
+import { isStandby, isUsed, keyringGroup } from "../../replica/api/data-directory.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
+import { clockGapMsMax } from "../../replica/propose/clock-vote.ts";
+import type { Replica } from "../../replica/replica.ts";
+import { removeTree } from "../restore/new-directory.ts";
 import { closingAfter, dropUnusedKeys, openStored } from "../restore/replay.ts";
 import { forgetFormer, requireAllKeks, restoreGroup } from "../restore/restore.ts";
 import { type RestoreDeps, withSystems } from "../restore/system.ts";
@@ -48,7 +53,7 @@ async function requireSilence(reader: TimelineReader, head: OpenedRecord, silent
   const hasStopped = content.kind === "entries" && content.isFinal;
   if (before.length === 0 && hasStopped) return;
   for (let ms = before.length === 0 ? silentMs : 0; ms < watchMs; ms += pollMs) {
-    source.progress("checking that the primary has stopped", ms / watchMs);
+    source.progress("checking that the primary has stopped", (ms + pollMs) / watchMs);
     await source.scheduler.delay(pollMs, source.signal);
     if (`${await later()}` === `${before}`) continue;
     const text =
@@ -94,19 +99,36 @@ async function readToEnd(standby: Standby, request: PromoteRequest, { source }: 
   const overview = await afterPrimary(standby, timelines, first);
   const { header, content } = overview.head;
   for (const head of request.expected) await requireHead([overview], head, [header.timeline]);
+  checkErasuresKnown(overview);
+  const erasures = await erasuresFor(timelines, overview, request.foreignErasures);
   const obstacle = await standby.orProblem(standby.sync(overview, 0));
   const copy = await standby.open().catch((error) => Promise.reject(obstacle ?? error));
-  // A missing record does not matter if it had no entries.
-  const isComplete = obstacle?.code === "BACKUP_OBJECT_MISSING" && copy.index === content.lastIndex;
-  const missed = (isComplete ? null : obstacle) ?? overview.headCorruption;
+  const missed = obstacle ?? overview.headCorruption;
   if (missed !== null) {
     const text =
-      `the standby's last write is from ${renderMs(copy.replica.machine.timeMs)}, but the backup ` +
-      `continues until ${renderMs(content.timeMs)} or later: ${missed.message}`;
+      `the standby's last write is from ${renderMs(copy.replica.machine.timeMs)}, and it does ` +
+      `not match the backup's record of ${renderMs(content.timeMs)}: ${missed.message}`;
     deviate(source, "older-state", text);
   }
-  checkErasuresKnown(overview);
-  return await erasuresFor(timelines, overview, request.foreignErasures);
+  return erasures;
+}
+
+/** A restore wraps its keys with every given KEK, which would undo the lockout of a leaked one. */
+function refuseRemovedKeks({ control, node }: Replica): void {
+  const rewraps = [...control.history.events.values()].filter(({ kind }) => kind === "rewrap");
+  const wasUsed = (id: string) => rewraps.some(({ detail }) => mayConcernKek(detail, id));
+  const current = control.active("index")?.wrappedKeys.map(({ kekId }) => kekId) ?? [];
+  const removed = node.kekSet.keks.find(({ id }) => wasUsed(id) && !current.includes(id));
+  if (removed !== undefined) throw new StrongroomError("STANDBY_KEK_REMOVED", removed.id);
+}
+
+/** A wrong clock would expire keys in what may be the last copy. @throws RESTORE_DIFFERS. */
+function checkClock(source: BackupSource, nowMs: number, timeMs: number): void {
+  if (nowMs - timeMs <= clockGapMsMax) return;
+  const text =
+    `the standby's state is from ${renderMs(timeMs)}, but keys would expire by this machine's ` +
+    `clock, which shows ${renderMs(nowMs)}`;
+  deviate(source, "older-state", text);
 }
 
 async function writeDatabase(
@@ -122,6 +144,10 @@ async function writeDatabase(
   const { group, timeline, database, wasCluster } = standby.directory.marker as Marker;
   const { node, machine, executor, flusher, store } = copy.replica;
   const { keystore, keeper } = node;
+  const timeMs = copy.position?.timeMs ?? machine.timeMs;
+  checkClock(source, standby.clock.nowMs(), timeMs);
+  refuseRemovedKeks(copy.replica);
+  removeTree(disk, standby.directory.downloads);
   // After a crash, the keyring file and the manifest may be ahead of the store's last commit.
   await executor.unwrapMissing();
   await flusher.flush();
@@ -134,7 +160,6 @@ async function writeDatabase(
   for (const name of disk.list(from)) disk.link(`${from}/${name}`, `${to}/${name}`);
   disk.syncDirectory(to);
   const { index } = copy;
-  const timeMs = copy.position?.timeMs ?? machine.timeMs;
   const renewal = { source, group, timeline, index, timeMs, wasCluster, erasures, undone: [] };
   const restored = await restoreGroup(system, renewal, request, (nodeId, work) =>
     closingAfter(async (closers) => {
@@ -147,6 +172,12 @@ async function writeDatabase(
   return { ...restored, timeline, database, index, timeMs, lastWriteMs: machine.timeMs };
 }
 
+function requireStandby(disk: Disk, dataDir: string): void {
+  if (isStandby(disk, dataDir)) return;
+  const detail = isUsed(disk, dataDir) ? `${dataDir} already holds a database` : dataDir;
+  throw new StrongroomError("STANDBY_NOT_FOUND", detail);
+}
+
 /**
  * @throws STANDBY_*, RESTORE_*, BACKUP_*, DESTINATION_*, KEK_*. The standby can then be promoted or
  *   continued as before.
@@ -156,7 +187,7 @@ export function promote(request: PromoteRequest, deps: RestoreDeps): Promise<Pro
   return withSystems(request, deps, (systemAt) =>
     closingAfter(async (closers) => {
       const system = systemAt(dataDir);
-      if (!isStandby(system.disk, dataDir)) throw new StrongroomError("STANDBY_NOT_FOUND", dataDir);
+      requireStandby(system.disk, dataDir);
       requireAllKeks(deps);
       const standby = new Standby(request, deps, systemAt);
       const { directory } = standby;
@@ -172,5 +203,8 @@ export function promote(request: PromoteRequest, deps: RestoreDeps): Promise<Pro
       directory.finishPromotion();
       return promoted;
     }),
-  );
+  ).catch((error: unknown) => {
+    if (!isStrongroomError(error, "RESTORE_DIFFERS")) throw error;
+    throw new StrongroomError("STANDBY_PROMOTION_REFUSED", error.detail);
+  });
 }

@@ -15,7 +15,7 @@
  * @module
  */
 import { describeTimeline } from "../../backup/read/authorship.ts";
-import { downloadBase } from "../../backup/read/base-files.ts";
+import { bytesOfBase, downloadBase } from "../../backup/read/base-files.ts";
 import { type Overview, overviewOf } from "../../backup/read/overview.ts";
 import { restorable } from "../../backup/read/plan.ts";
 import {
@@ -31,8 +31,10 @@ import { readableHeads } from "../../backup/write/writer-epochs.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { thisBuild } from "../../base/feature-level.ts";
 import type { Clock } from "../../base/ports.ts";
+import { retry } from "../../base/retry.ts";
 import { type Base, type BasePlace, placeOfBase } from "../../formats/backup/content.ts";
 import type { RecordHeader } from "../../formats/backup/record.ts";
+import { isDiskFull } from "../../formats/files/batch-file.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import { requireLevel } from "../open-group.ts";
 import { removeTree } from "../restore/new-directory.ts";
@@ -49,7 +51,7 @@ export interface StandbyRequest extends RestoreOptions {
 
 const basesTriedMax = 3;
 /** The errors that leave an open copy intact. */
-const ofBackup = /^(BACKUP|DESTINATION|KEK)_|^STANDBY_SEVERAL_GROUPS$/;
+const ofBackup = /^(BACKUP|DESTINATION|KEK)_|^STANDBY_(SEVERAL_GROUPS|KEK_REMOVED)$/;
 /** The errors that a new copy would meet as well. */
 const ofEnvironment = /^(DESTINATION_|KEK_(?!WRONG)|RESTORE_|FEATURE_LEVEL_|CONTROL_FEATURE_)/;
 
@@ -69,6 +71,9 @@ export class Standby {
   private advancedMs: number;
   /** The error that has closed the copy, until `sync` has dealt with it. */
   private defect: StrongroomError | null = null;
+
+  /** The record of a base backup whose copy has halted too, so that another one is pointless. */
+  private failedBase = 0;
 
   /** @throws the errors of `StandbyDirectory`. */
   constructor(request: StandbyRequest, deps: RestoreDeps, systemAt: Standby["systemAt"]) {
@@ -170,10 +175,11 @@ export class Standby {
   }
 
   /** Applies the records up to the number `last`. @returns the obstacle, or null. */
-  async catchUp(last: number): Promise<StrongroomError | null> {
+  async catchUp(last: number, flushAt = 0): Promise<StrongroomError | null> {
     const copy = await this.orProblem(this.open());
     if (copy instanceof StrongroomError) return copy;
     const before = copy.index;
+    copy.flushAt = flushAt;
     let first: number | null = null;
     const advanced = (position: Position): void => {
       const { record } = position;
@@ -189,10 +195,13 @@ export class Standby {
     // An unfinished download is no longer needed, and would keep erased records.
     if (copy.index > before) removeTree(this.directory.disk, this.directory.downloads);
     if (obstacle === null) return null;
-    if (ofBackup.test(obstacle.code) && copy.replica.state.haltedBy === null) return obstacle;
-    this.defect = obstacle;
+    const isHalted = copy.replica.state.haltedBy !== null;
+    if (ofBackup.test(obstacle.code) && !isHalted) return obstacle;
     // Report the original failure rather than any cleanup errors.
     await this.orProblem(this.closeCopy());
+    // A halted replica has discarded its unflushed entries, so apply them once more.
+    if (isHalted && flushAt === 0) return this.catchUp(last, copy.index);
+    this.defect = obstacle;
     return obstacle;
   }
 
@@ -210,14 +219,17 @@ export class Standby {
     if (obstacle !== null && base !== null && this.isCuredBy(base, obstacle, lateMsMax)) {
       if (this.hasWantedCopy)
         reader.source.warn(`${obstacle.message}; starting again from the newest base backup`);
-      await this.replaceCopy(overview, base);
+      await this.replaceCopy(overview, base, lateMsMax);
       obstacle = await this.catchUp(head.header.number);
     }
     if (obstacle !== null) throw obstacle;
+    const { lastIndex } = head.content;
+    if (lastIndex < this.index)
+      throw new StrongroomError("STANDBY_AHEAD", `entry ${this.index}, instead of ${lastIndex}`);
   }
 
   private isCuredBy(base: Base, { code }: StrongroomError, lateMsMax: number): boolean {
-    if (ofEnvironment.test(code)) return false;
+    if (ofEnvironment.test(code) || base.base === this.failedBase) return false;
     if (this.copy === null) return true;
     const isPruned = (this.position?.record ?? 0) + 1 < base.bases[0].writerEpoch;
     const mayBeLate = code !== "BACKUP_GAP" && !isPruned && this.silentMs < lateMsMax;
@@ -234,16 +246,18 @@ export class Standby {
         const { content } = await reader.base(place.record);
         requireAllSlots(new Map(content.slotRows));
         requireLevel(this.deps.build ?? thisBuild, content.featureLevel);
+        this.directory.requireRoomFor(bytesOfBase(content));
         await downloadBase(reader, content, disk, downloads);
         return place;
       } catch (error) {
+        if (isDiskFull(error)) removeTree(disk, downloads);
         if (!isCorruption(error)) throw error;
         first ??= error;
       }
     throw first;
   }
 
-  private async replaceCopy(overview: Overview, base: Base): Promise<void> {
+  private async replaceCopy(overview: Overview, base: Base, lateMsMax: number): Promise<void> {
     const { directory, deps } = this;
     const { disk, downloads } = directory;
     const { header } = overview.head;
@@ -257,12 +271,7 @@ export class Standby {
     let copy: Copy | null = null;
     try {
       copy = await Copy.create(system, deps, cut, directory.path);
-      if (copy.index < this.index) {
-        const obstacle = await this.orProblem(copy.catchUp(header.number, () => {}));
-        if (copy.index < this.index)
-          throw obstacle ?? new StrongroomError("BACKUP_HEAD_HIDDEN", `entry ${this.index}`);
-        await copy.replica.flusher.flush();
-      }
+      if (directory.marker !== null) await this.overtake(copy, overview, lateMsMax);
       const { group, timeline } = header;
       const { wasCluster } = cut;
       directory.mark({ copy: number, group, timeline, database: databaseOf(header), wasCluster });
@@ -270,10 +279,29 @@ export class Standby {
       this.position = null;
       // These links would keep erased records.
       removeTree(disk, downloads);
+    } catch (error) {
+      if (copy?.replica.state.haltedBy) this.failedBase = base.base;
+      // The downloads may have filled the disk, or have been corrupted on it.
+      if (!isStrongroomError(error) || !ofBackup.test(error.code)) removeTree(disk, downloads);
+      throw error;
     } finally {
       if (copy !== null && copy !== this.copy) await this.orProblem(copy.close());
       directory.removeUnfinished();
     }
+  }
+
+  /** Brings a new copy as far as the current one, or to the head if they cannot be compared. */
+  private async overtake(copy: Copy, { head }: Overview, lateMsMax: number): Promise<void> {
+    const { scheduler, signal } = this.deps.source;
+    const index = this.index || head.content.lastIndex;
+    const policy = { backoff: 1000, deadlineMs: lateMsMax, retryIf: isCorruption, signal };
+    await retry({ clock: this.clock, scheduler }, policy, async () => {
+      if (copy.index >= index) return;
+      const obstacle = await this.orProblem(copy.catchUp(head.header.number, () => {}));
+      if (copy.index < index || copy.replica.state.haltedBy !== null)
+        throw obstacle ?? new StrongroomError("STANDBY_AHEAD", `entry ${index}`);
+    });
+    await copy.replica.flusher.flush();
   }
 
   async closeCopy(): Promise<void> {

@@ -9,7 +9,8 @@ import { isLoopback } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
 import { stateFolderOf, stateFolders, whereStateUsable } from "../../node/state-directory.ts";
-import { whereUsable } from "../../platform/disk/path-errors.ts";
+import { isSystemError, whereUsable } from "../../platform/disk/path-errors.ts";
+import { isStandby } from "../../replica/api/data-directory.ts";
 import {
   type ClientPort,
   type FoundRunFile,
@@ -78,9 +79,21 @@ export function runningDataDirs(disk: Disk, stateDir: string): string[] {
   });
 }
 
+/** A command needs no access to the data directory. */
+function isVisibleStandby(disk: Disk, dataDir: string): boolean {
+  try {
+    return isStandby(disk, dataDir);
+  } catch (error) {
+    if (!isSystemError(error)) throw error;
+    return false;
+  }
+}
+
 function requireRunning(disk: Disk, stateDir: string, dataDir: string) {
   const running = whereUsable(dataDir, () => runningIn(disk, stateDir, dataDir));
   if (running === null) {
+    if (isVisibleStandby(disk, dataDir))
+      throw new StrongroomError("STANDBY_NOT_PROMOTED", `${dataDir}; see its log or health port`);
     const others = runningDataDirs(disk, stateDir).join(", ");
     const hint = others === "" ? "" : `, where the running nodes use ${others}`;
     const detail = `${dataDir}, state directory ${stateDir}${hint}`;

@@ -11,6 +11,7 @@ import { readOnly } from "../../../platform/objects/objects.ts";
 import { MemoryDisk } from "../../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../../platform/testing/memory-objects.ts";
 import { until } from "../../../platform/testing/wait.ts";
+import type { Replica } from "../../../replica/replica.ts";
 import type { RestoreDeps } from "../../restore/system.ts";
 import { BackupRig, shipped } from "../../restore/testing/rig.ts";
 import { smallOptions, type TestNode } from "../../testing/harness.ts";
@@ -40,6 +41,11 @@ export class SecondSite {
   /** The number of the current copy, which counts the base backups that were needed. */
   get copy(): number {
     return JSON.parse(`${this.disk.readFile("/data/restoring")}`).copy;
+  }
+
+  /** The replica of the running standby. */
+  get replica(): Replica {
+    return Object(this.follower).standby.copy.replica;
   }
 
   start(): this {
