@@ -12,6 +12,7 @@ import { Victims } from "../replica/eviction/victims.ts";
 import { defaultPolicy } from "../state/keyspace/resident/access.ts";
 import { SegmentStore } from "../storage/store/segments/store.ts";
 import { openTestNode } from "./testing/harness.ts";
+import { databasesOf } from "./testing/page-audit.ts";
 
 /** With its overhead, each key counts about 1,000 bytes. */
 const value = "v".repeat(836);
@@ -142,6 +143,63 @@ test.for(["allkeys-lru", "allkeys-lfu"])(
     expect(`:${620 - engine.statistics.counters().evictedKeys}\r\n`).toBe(await run("dbsize"));
   },
 );
+
+/** A cache that is large enough to be sampled. Every tenth of its 3,000 keys is in use. */
+async function startLargeCache(name: string) {
+  const cache = await start(name, new MemoryDisk(), { cacheBytes: 64 << 20 });
+  const { run, each, engine, limitTo, later, settled } = cache;
+  limitTo(4_000_000);
+  await cache.fill("kept", 300);
+  await each(2700, (n) =>
+    n % 9 === 0
+      ? run("set", `hot${n / 9}`, value, "EX", "9000")
+      : run("set", `cold${n}`, value, "EX", "1000"),
+  );
+  await engine.checkpoint();
+  later(5000);
+  /** Evicts a tenth of the keys. @returns the number of records that this has read. */
+  const shrink = async (): Promise<number> => {
+    using reads = vi.spyOn(SegmentStore.prototype, "get");
+    for (let bytes = 3_000_000; bytes >= 2_700_000; bytes -= 20_000) {
+      limitTo(bytes);
+      await settled(bytes);
+    }
+    return reads.mock.calls.length;
+  };
+  return { ...cache, shrink, use: () => each(300, (n) => run("get", `hot${n}`)) };
+}
+
+test.for(["allkeys-lru", "allkeys-lfu", "volatile-lru", "volatile-ttl"])(
+  "eviction: %s reads no victim from the store while all keys are in memory",
+  async (name) => {
+    const { use, shrink, left, engine } = await startLargeCache(name);
+    await use();
+    expect(await shrink()).toBe(0);
+    expect(await left("hot", 300)).toBe(300);
+    expect((await left("kept", 300)) === 300).toBe(name.startsWith("volatile"));
+    expect(engine.statistics.dataSize().bytes).toBeGreaterThan(2_650_000);
+  },
+);
+
+test("eviction: the keys in memory are not sampled while older ones are on disk", async () => {
+  const { run, each, use, shrink, left, engine } = await startLargeCache("allkeys-lru");
+  await engine.evictAll();
+  await use();
+  await each(1500, (n) => run("get", `cold${n}`));
+  expect(await shrink()).toBeGreaterThan(0);
+  expect(await left("hot", 300)).toBe(300);
+});
+
+test("eviction: keys without an access time are ranked by their last write", async () => {
+  const { fill, shrink, left, engine, node } = await startLargeCache("allkeys-lru");
+  await fill("hot", 300);
+  await engine.checkpoint();
+  // As after a restart.
+  const { entries } = databasesOf(node).resident;
+  for (let id = 1; id <= entries.top; id++) entries.setAccess(id, 0);
+  await shrink();
+  expect(await left("hot", 300)).toBe(300);
+});
 
 test("eviction: a slow flush does not cost the keys in use", async () => {
   const { run, fill, each, left, settled, engine } = await start("allkeys-lfu");

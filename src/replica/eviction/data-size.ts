@@ -20,7 +20,7 @@ const recordBytes = sealedPutOverhead + rootHeaderBytes + indexedRecordBytes;
  * unflushed entries than this, a sample shows how many stored bytes they replace.
  */
 const samplesMax = { estimate: 4096, measure: 32_768 } as const;
-const goldenStep = (Math.sqrt(5) - 1) / 2;
+export const goldenStep = (Math.sqrt(5) - 1) / 2;
 
 export interface DataSizeDeps {
   readonly databases: Databases;
