@@ -73,9 +73,16 @@ async function entriesOf(group: ServerGroup, client: MemoryClient, commands: rea
   return group.cluster.group.last - before;
 }
 
-test.each([0, 1])("batches: no command ends one without a reason, at node %i", async (node) => {
+const restricted = "acl setuser app on >pw ~* &* +@all -shutdown; auth app pw";
+
+test.each([
+  [0, "ping"],
+  [1, "ping"],
+  [0, `${restricted}; hello 3; client tracking on`],
+  [1, `${restricted}; hello 3; client tracking on`],
+])("batches: no command ends one without a reason, at node %i after %s", async (node, setup) => {
   const group = await ServerGroup.open();
-  const client = group.connect(node);
+  const client = await group.clientWith(node, setup);
   await Promise.all(
     client.sendAll([
       ["function", "load", library],
@@ -109,6 +116,24 @@ test.each([0, 1])("batches: nor does client-side caching with OPTIN, at node %i"
     await client.call("get f");
     expect(client.pushes.splice(0), key).toHaveLength("bd".includes(key) ? 1 : 0);
   }
+});
+
+const getScript = (key: string): string => `eval return(redis.call('get',KEYS[1])) 1 ${key}`;
+
+test.each([0, 1])("batches: nor do the scripts of a tracking client, at node %i", async (node) => {
+  const group = await ServerGroup.open();
+  const client = await group.clientWith(node, "hello 3; client tracking on optin");
+  const cached = (command: string): string => `client caching yes; ${command}`;
+  const steps = [getScript("a"), cached(getScript("b")), getScript("c"), "get c"];
+  steps.push(cached("pfcount d"), "pfcount e", cached(getScript("f")), getScript("g"));
+  expect(await entriesOf(group, client, parse(steps.join("; ")))).toBeLessThanOrEqual(entriesMax);
+  for (const key of "abcdefg") {
+    await group.connect(0).call(`set ${key} 1`);
+    await client.call("get other");
+    expect(client.pushes.splice(0), key).toHaveLength("bdf".includes(key) ? 1 : 0);
+  }
+  await client.call(`set h 1; ${cached(getScript("h"))}; set h 2; get other`);
+  expect(client.pushes).toHaveLength(1);
 });
 
 test.each([0, 1])(

@@ -470,9 +470,9 @@ export interface TrackingTable {
   note(client: ClientConnection, entry: TableEntry, args: Args): void;
   /** Called for each read outside a transaction. @param isNoted - Whether it is tracked. */
   noteRead(client: ClientConnection, entry: TableEntry, args: Args, isNoted: boolean): void;
-  /** Keeps a submitted command until `noteAnswered`, which notes its keys. */
-  noteLater(client: ClientConnection, entry: TableEntry, args: Args): void;
-  noteAnswered(client: ClientConnection): void;
+  /** Called just before and after a logged command that reads keys, such as EVAL or PFCOUNT. */
+  beginWrite(client: ClientConnection, entry: TableEntry, args: Args): void;
+  endWrite(client: ClientConnection, entry: TableEntry, args: Args): void;
 }
 
 /** Passes a line of MONITOR to another node. */

@@ -84,9 +84,7 @@ export class ClientTracking implements TrackingTable {
   private readonly prefixes = new Map<string, Prefix>();
   /** Reset to null when `prefixes` changes. */
   private index: PrefixIndex | null = null;
-  /** Submitted commands that read keys, such as PFCOUNT. A client has at most one. */
-  private readonly submitted = new Map<ClientConnection, [TableEntry, Args]>();
-  /** Clients whose scripts' reads are tracked, in addition to those in `submitted`. */
+  /** Clients whose scripts' reads are tracked. */
   private readonly scripting = new Set<ClientConnection>();
   private isScheduled = false;
   private detach = (): void => {};
@@ -138,7 +136,6 @@ export class ClientTracking implements TrackingTable {
     }
     client.session.tracking = null;
     this.clients.delete(client);
-    this.submitted.delete(client);
     this.scripting.delete(client);
     client.refresh();
     if (this.clients.size > 0) return;
@@ -168,18 +165,13 @@ export class ClientTracking implements TrackingTable {
     });
   }
 
-  noteLater(client: ClientConnection, entry: TableEntry, args: Args): void {
+  beginWrite(client: ClientConnection, entry: TableEntry, args: Args): void {
     // As in Redis, a client is also notified of the change that unblocks it.
-    if (entry.spec?.blocking !== undefined) this.note(client, entry, args);
-    this.submitted.set(client, [entry, args]);
+    if (isScript(entry) || entry.spec?.blocking !== undefined) this.note(client, entry, args);
   }
 
-  noteAnswered(client: ClientConnection): void {
-    const command = this.submitted.get(client);
-    if (command === undefined) return;
-    this.submitted.delete(client);
-    if (isScript(command[0])) this.scripting.delete(client);
-    else this.note(client, ...command);
+  endWrite(client: ClientConnection, entry: TableEntry, args: Args): void {
+    this.noteRead(client, entry, args, !isScript(entry));
   }
 
   noteRead(client: ClientConnection, entry: TableEntry, args: Args, isNoted: boolean): void {
@@ -197,7 +189,7 @@ export class ClientTracking implements TrackingTable {
     const client = by as ClientConnection;
     // After other errors, the arguments may not belong to the command.
     if (error !== null && !error.startsWith("WRONGTYPE")) return;
-    if (!this.scripting.has(client) && !this.submitted.has(client)) return;
+    if (!this.scripting.has(client)) return;
     const entry = this.server.entryOf.get(spec);
     if (entry?.flags.has("readonly") === true) this.note(client, entry, args);
   }

@@ -203,7 +203,6 @@ export class Dispatcher {
   completed(count: number): void {
     this.order.completed += count;
     if (this.client.session.watchedExec !== null) releaseExecWatches(this.client.session);
-    if (this.tracked && this.order.isAnswered) this.server.tracking.noteAnswered(this.client);
     if (this.order.waiting > 0) this.answerDue();
   }
 
@@ -386,9 +385,9 @@ export class Dispatcher {
     const { client, server, order } = this;
     let outcome: WriteOutcome | "refused" = "refused";
     let refusal: unknown = null;
+    const noted = this.tracked && notes(client.session, entry) ? copyArgs(args) : null;
+    if (noted !== null) this.inOrder(() => server.tracking.beginWrite(client, entry, noted), 0);
     order.beginSubmission();
-    const isNoted = this.tracked && notes(client.session, entry);
-    if (isNoted) server.tracking.noteLater(client, entry, copyArgs(args));
     try {
       if (spec.waits !== undefined) client.memory.requireRoomToWait(args);
       outcome = server.engine.write(client, spec, db, args, this.scriptUser, this.diskWait);
@@ -398,11 +397,19 @@ export class Dispatcher {
     order.endSubmission(outcome);
     let attempt: Attempt = outcome === "waiting" ? "disk" : "called";
     if (outcome === "refused") attempt = this.answerRefused(entry, args, refusal);
-    if (isNoted && order.isAnswered) server.tracking.noteAnswered(client);
-    if (isNoted) client.awaitOrder();
+    if (noted !== null) {
+      this.inOrder(() => server.tracking.endWrite(client, entry, noted), noted.totalBytes);
+      if (attempt !== "disk") this.boundDeferred();
+    }
     // Later commands run after the reply, which may take arbitrarily long.
     if (spec.waits !== undefined && !order.idle) client.awaitUnblocking();
     return attempt;
+  }
+
+  /** Runs a job after the writes that have been submitted, and before any later ones. */
+  private inOrder(run: () => void, argumentBytes: number): void {
+    if (this.order.idle) run();
+    else this.order.defer({ kind: "job", run }, argumentBytes);
   }
 
   /** Answers a write that the engine has refused. As in Redis, an OOM error is not a call. */
@@ -457,6 +464,7 @@ export class Dispatcher {
     for (let next = order.nextReady(); next !== null; next = order.nextReady()) {
       const { item } = next;
       if (item.kind === "reply") item.recorded.replay(client.writer);
+      else if (item.kind === "job") item.run();
       else if (item.kind === "read") this.read(item.entry, item.args, item.db, item.isNoted);
       else if (item.kind === "server")
         void server.run(client, item.entry, item.args, client.writer);

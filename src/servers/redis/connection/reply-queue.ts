@@ -38,6 +38,8 @@ type Deferred =
   | ({ readonly kind: "read"; readonly db: number; readonly isNoted: boolean } & WaitingCommand)
   /** A server command whose `when` is `deferred`. */
   | ({ readonly kind: "server" } & WaitingCommand)
+  /** Work without a reply. */
+  | { readonly kind: "job"; readonly run: () => void }
   /** A transaction without writes. */
   | { readonly kind: "transaction"; readonly commands: readonly QueuedCommand[] };
 
