@@ -5,10 +5,12 @@
 // @module-tag slow
 import { once } from "node:events";
 import { connect } from "node:net";
-import { afterEach, describe, expect, test } from "vitest";
+import { afterEach, describe, expect, test, vi } from "vitest";
 import { systemClock } from "../platform/process/clock.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { pause } from "../platform/testing/wait.ts";
+import { Proposer } from "../replica/propose/proposer.ts";
+import { ReadClock } from "../replica/read/read-clock.ts";
 import { encodeRequest } from "../resp/requests.ts";
 import { serveRedis } from "../servers/net/listen.ts";
 import { commands } from "../state/commands/table.ts";
@@ -213,6 +215,29 @@ describe("fast path", { tags: "addon" }, () => {
     });
     expect(ordered).toMatch(/^\$-1 :0 :1 :1 \+OK :1 \$-1 :0 /);
     expect(expired).toMatch(/^:1 .*\+OK .*\$1 e \$1 e /);
+  });
+
+  test("a poll takes an expired lock while a pending write holds reads back", async () => {
+    const { at } = ReadClock.prototype;
+    const polls = ["SET a new NX", "SETNX a new", "HSETNX h f new"];
+    const replies = await compare(3, async (open) => {
+      const send = await open();
+      const seen: string[] = [];
+      for (const poll of polls) {
+        await send("SET taken 1", "SET a old", "HSET h f old");
+        using pending = vi.spyOn(ReadClock.prototype, "at");
+        pending.mockImplementation(function (this: ReadClock) {
+          return at.call(this, 0);
+        });
+        // Otherwise the deletion of expired keys would advance the time of reads.
+        using _expiry = vi.spyOn(Proposer.prototype, "expire").mockReturnValue();
+        await send(poll === polls[2] ? "HPEXPIRE h 5 FIELDS 1 f" : "PEXPIRE a 5");
+        await pause(20);
+        seen.push(await send("GET taken", "SET taken 2 NX", "GET taken", poll));
+      }
+      return seen;
+    });
+    expect(replies).toEqual(["+OK", ":1", ":1"].map((last) => `$1 1 $-1 $1 1 ${last} $4 done `));
   });
 
   test("a poll is refused above maxmemory, as in Redis", async () => {

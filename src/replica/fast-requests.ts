@@ -33,6 +33,7 @@ interface FastRequestsDeps extends AdmissionDeps {
 interface Reads {
   turnUnits: number;
   readonly readTime: number;
+  readonly pollTime: number;
   readonly horizonMs: number;
 }
 
@@ -72,11 +73,13 @@ export class FastRequests implements FastPathApi, EncodedWrites {
     let end = to;
     // A write that changes nothing must still be refused where any other write would be.
     if (!acceptsWrites(this.deps)) for (end = from; end < to && scanned.isRead(end); ) end++;
+    const { readTime, pollTime } = reads;
+    if (pollTime !== readTime) end = this.endOfKind(from, end);
     const { execution } = this.deps.machine.databases;
     // The first command stands for the batch. After a block, the ordinary path tells them apart.
     const { spec } = fastCommands[scanned.kindOf(from)];
     const outerWork = activity.enterCommand(workKind.read, spec, client.userName);
-    const outer = execution.enter("read", reads.readTime);
+    const outer = execution.enter("read", this.isPoll(from) ? pollTime : readTime);
     let done: number;
     try {
       done = path.read(db, from, end, output.resp3, client.session?.noTouch === true);
@@ -87,7 +90,20 @@ export class FastRequests implements FastPathApi, EncodedWrites {
     if (done === 0) return 0;
     reads.turnUnits += done * price.command + path.outputEnd * price.examinedByte;
     output.rawFrom(path.output, 0, path.outputEnd);
-    return done;
+    return from + done === end && end < to ? done + this.read(client, db, end, to, output) : done;
+  }
+
+  /** True for a write that is a read only while its key exists, such as SET NX. */
+  private isPoll(n: number): boolean {
+    return fastCommands[this.scanned.kindOf(n)].spec.changesNothing !== undefined;
+  }
+
+  /** The end of the leading polls, or of the leading other commands. */
+  private endOfKind(from: number, to: number): number {
+    const isPoll = this.isPoll(from);
+    let end = from;
+    while (end < to && this.isPoll(end) === isPoll) end++;
+    return end;
   }
 
   write(client: Client, db: number, from: number, to: number): number {

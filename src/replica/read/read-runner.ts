@@ -136,6 +136,14 @@ export class ReadRunner implements Reader {
     return this.deps.clock.at(this.nowMs());
   }
 
+  /**
+   * The time at which SET NX looks for its key. Pending writes hold `readTime` back, but a lock
+   * whose deadline has passed must not be reported as taken. Such a poll is logged instead.
+   */
+  get pollTime(): number {
+    return Math.max(this.readTime, this.nowMs());
+  }
+
   /** See `horizonOf`. */
   get horizonMs(): number {
     return horizonOf(this.readTime, this.latestMs);
@@ -164,7 +172,8 @@ export class ReadRunner implements Reader {
     if (blocks.refusalFor(spec, userName) !== null || this.horizonMs !== 0) return false;
     const outerWork = activity.enterCommand(workKind.dryRun, spec, userName);
     if (wait !== undefined) this.cold.begin(wait);
-    const outer = execution.enter("dry-run", this.readTime, this.unlimited);
+    const timeMs = spec.flags.includes("write") ? this.pollTime : this.readTime;
+    const outer = execution.enter("dry-run", timeMs, this.unlimited);
     try {
       machine.databases.beginCommand(false);
       if (!changesNothing(spec, this.contexts[db], args)) return false;
