@@ -121,6 +121,7 @@ test("doctor: it names the machines that are down, and the remedy", { timeout },
   const output = await prints(a, "health", `--replace ${c.address}`);
   expect(output).toContain("cannot afford to lose a machine");
   expect(output).not.toMatch(/cluster remove|etcd member/);
+  await prints(a, `cluster failover --away-from ${a.file.nodes[c.address]}`, "leads group 0");
   await b.stop();
   await Promise.all([
     prints(a, "cluster doctor", `recover --lost ${[b.address, c.address].sort().join()}`),

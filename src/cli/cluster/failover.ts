@@ -28,7 +28,8 @@ export function addFailover(cluster: Command, context: CliContext): void {
       if ((nodeId === "") === (awayFrom === ""))
         command.error("error: name either the new leader, or a node with '--away-from'");
       const { members } = await (await clientOf(context, options)).getCluster({
-        runningOnly: true,
+        // The etcd member of a stopped node may still lead.
+        runningOnly: awayFrom === "",
       });
       const named = nodeId || awayFrom;
       const group = members.find((one) => one.nodeId === named)?.group;

@@ -74,9 +74,12 @@ async function chooseSuccessor(cluster: ClusterMembership): Promise<Member> {
 async function moveAway(cluster: ClusterMembership, nodeId: string): Promise<string> {
   const { self, machines } = cluster;
   const member = cluster.members.findLast((one) => one.nodeId === nodeId);
-  if (member === undefined) throw new StrongroomError("CLUSTER_NODE_UNKNOWN", nodeId);
+  // A very slow node loses its liveness record, although its etcd member may still lead.
+  const address =
+    member?.peerAddress ?? (await machines?.list())?.find((one) => one.nodeId === nodeId)?.address;
+  if (address === undefined) throw new StrongroomError("CLUSTER_NODE_UNKNOWN", nodeId);
   const leader = nodeId === self.nodeId ? await chooseSuccessor(cluster) : self;
-  await machines?.moveEtcdLeader(member.peerAddress, leader.peerAddress);
+  await machines?.moveEtcdLeader(address, leader.peerAddress);
   await transferLeadership(keepAliveTime, cluster, leader);
   return leader.nodeId;
 }

@@ -61,10 +61,12 @@ function adminCallOf(method: DescMethod) {
  * @throws SLOTS_GROUP_UNKNOWN, CLUSTER_NO_LEADER.
  */
 export function nodeOfGroup(
-  { groups }: ClusterMembership,
+  { groups, leader }: ClusterMembership,
   group: number,
   nodeId?: string,
 ): PeerAddress {
+  // The directory is only polled, and is seconds behind the log if an etcd member is slow.
+  if (nodeId === undefined && group === groups?.own && leader !== null) return { ...leader, group };
   const found = groups?.all.find((one) => one.group === group);
   if (found === undefined) throw new StrongroomError("SLOTS_GROUP_UNKNOWN", `group ${group}`);
   const alive = found.members.filter((one) => one.alive);
