@@ -50,10 +50,13 @@ const loads: readonly ConnectionLoad[] = [
 ];
 
 /** V8 compiles the code of a write only after thousands of them. */
+const warmUpWrites = 10_000;
 const warmUpRounds = 4;
 const cache = { keys: 200_000, keysPerWrite: 500, valueBytes: 40 } as const;
 /** It displaces a fifth of Strongroom's keys. */
 const largeValueBytes = 8_000_000;
+/** Time for the evictions and flushes that a refill has caused. */
+const settleMs = 500;
 
 /**
  * Valkey's replicas sync before they acknowledge, so WAIT is enough. WAITAOF would slow a single
@@ -190,7 +193,14 @@ async function compareFullCache(all: readonly Deployment[], rounds: number): Pro
   await compare(all, (deployment) => filler.add(deployment, cache.keys / 10), rounds);
   console.log("  full-cache, longest pause behind a large value");
   for (const deployment of all) {
-    const ms = await longestPauseMs(deployment);
+    const pausesMs: number[] = [];
+    for (let n = 0; n < rounds; n++) {
+      pausesMs.push(await longestPauseMs(deployment));
+      await deployment.admin.del("large");
+      await filler.add(deployment, cache.keys / 2);
+      await sleep(settleMs);
+    }
+    const ms = median(pausesMs);
     console.log(`    ${deployment.name.padEnd(12)} ${ms.toFixed(0).padStart(5)} ms`);
   }
 }
@@ -206,6 +216,8 @@ export function compareFewClients(nodes: number, options: CompareOptions): Promi
     // Valkey's backlog counts towards its limit, and would displace keys.
     await deployments.addValkey(["--repl-backlog-size", "16kb"]);
     for (const other of beside) await deployments.addStrongroom(basename(other), other);
+    for (const { admin } of chosen.length > 0 ? deployments.all : [])
+      for (let n = 0; n < warmUpWrites; n++) await send(admin, [set]);
     for (const load of chosen) {
       console.log(`  ${load.name}`);
       const putSeconds = nodes > 1 && load.name === "serial-set" ? seconds : 0;

@@ -7,10 +7,9 @@ import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { compareApplications } from "./applications.ts";
 import { chart, type Panel } from "./chart.ts";
-import { commonKeys, commonLoads } from "./common-loads.ts";
 import { type CompareOptions, compareCommon, profiles } from "./compare.ts";
 import { compareFewClients } from "./few-clients.ts";
-import { fill, type Load, loads, prepare } from "./load.ts";
+import { fill, type Load, loads } from "./load.ts";
 import { makeServers } from "./servers.ts";
 import { compareSize, sizeSteps } from "./size.ts";
 import { comparison, takeTurns } from "./turns.ts";
@@ -32,8 +31,7 @@ async function inTurns(
   beside: readonly string[],
   chosen: readonly Load[],
 ): Promise<void> {
-  const filled = loads.includes(chosen[0]);
-  const data = filled ? `${keys.toLocaleString("en")} keys of 1 KiB` : "common loads";
+  const data = `${keys.toLocaleString("en")} keys of 1 KiB`;
   print(`\n${data}, 50 clients, in turns, ${rounds} rounds`);
   // Per load: the requests per second of each turn, by server name.
   const turns = chosen.map(() => new Map<string, number[]>());
@@ -45,10 +43,9 @@ async function inTurns(
       const order = [...servers.slice(shift), ...servers.slice(0, shift)];
       for (const server of order) {
         await server.start();
-        if (filled) await fill(server.port, keys);
+        await fill(server.port, keys);
       }
       for (const [n, load] of chosen.entries()) {
-        for (const server of order) await prepare(server.port, load, keys);
         for (const server of order) await server.quiet();
         const taken = await takeTurns(order, load, keys, seconds / rounds);
         for (const [at, { name }] of order.entries()) {
@@ -126,12 +123,10 @@ const parts: Record<string, () => Promise<unknown> | unknown> = {
   },
   common: () => compareCommon(options),
 };
-const inTurnsOf: Record<string, readonly Load[]> = { turns: loads, "common-turns": commonLoads };
-const ofPart = inTurnsOf[values.only ?? ""];
-if (ofPart !== undefined) {
+if (values.only === "turns") {
   const { rounds, seconds = 60, beside, load } = values;
-  const chosen = load.length === 0 ? ofPart : ofPart.filter(({ name }) => load.includes(name));
-  for (const keys of ofPart === loads ? values.keys : [commonKeys])
+  const chosen = load.length === 0 ? loads : loads.filter(({ name }) => load.includes(name));
+  for (const keys of values.keys)
     await inTurns(Number(keys), Number(rounds), Number(seconds), beside, chosen);
 } else if (values.only === "size")
   for (const keys of values.keys)
