@@ -76,7 +76,7 @@ inside systemctl disable --quiet --now strongroom
 mv system/var/lib/strongroom/data{,.first}
 # The restore above has left a second timeline.
 rm -r "$(ls -dtr system/var/backups/strongroom/0/* | head -1)"
-ln -s strongroom.service.d system/etc/systemd/system/strongroom-standby.service.d
+inside cp -rs /etc/systemd/system/strongroom{,-standby}.service.d
 inside systemctl enable --quiet --now strongroom-standby
 soon prints 'the standby is following' inside journalctl -u strongroom-standby
 prints 'standby.service: [01]\.' inside systemd-analyze security strongroom-standby

@@ -137,6 +137,14 @@ describe("the primary's history", slow, () => {
       await node.node.rotate("log");
       await write("b");
       await site.start().reach(node);
+      // Segments with dead records are rewritten first, while their tombstones are still needed.
+      for (let n = 0; n < 20; n++) {
+        await node.exec(
+          ["del", `gone:${n}`],
+          ["mset", `c${n}`, "v".repeat(20_000), "hot", "v".repeat(9000)],
+        );
+        await site.reach(node);
+      }
       if (what === "retire") await node.node.keys.retire(fresh(), id);
       if (what === "remove") await node.node.keys.removeKek(fresh(), "test:b");
       if (what === "erase") await untilState(node, await erase(node, "gone:"), "expiring");
