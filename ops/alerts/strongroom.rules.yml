@@ -317,7 +317,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'Machine {{ $labels.machine }} does not vote, or its node could not take over'
+          summary: 'Machine {{ $labels.machine }} is down, has not finished joining, or has a node that is not ready'
           description: 'Run `strongroom cluster doctor`, and then start, repair or replace the machine. See docs/operations/production.md'
       - alert: StrongroomNodeBehind
         expr: 'strongroom_cluster_behind_entries > 10000'

@@ -66,7 +66,7 @@ export function buildDebianPackage(release: Release, arch: Arch): void {
     Description:
       "Redis-compatible database that encrypts everything it stores\n" +
       " Strongroom encrypts values and key names with keys that the user controls.\n" +
-      " It runs as one process, or as a cluster of three machines.",
+      " It runs as one process, or as a cluster of three or five machines.",
   };
   const control = Object.entries(fields).map(([field, value]) => `${field}: ${value}\n`);
   put(join(top, "DEBIAN/control"), control.join(""));

@@ -101,6 +101,7 @@ export async function clusterOf(
       validMs: settings["failure-timeout"],
       storesMin: settings.copies,
     },
+    copiesMin: () => supervised?.copiesMin ?? 1,
     durable: (member) => peers.atNode(member, durableCall),
     etcdFreeBytes: () => supervised?.etcdFreeBytes(settings),
     busySigner: new ThreadBusySigner(servers, settings["failure-timeout"], () => home.tls.current),

@@ -144,7 +144,8 @@ async function openServed(
   const stopping = (): boolean => stop.reason !== null;
   const log = alarmOf(logger);
   const alarm: AlarmListener = (event, detail, error) => {
-    if (event === "founding-waits" || event === "kek-unavailable") hooks.waiting(detail);
+    if (["founding-waits", "kek-unavailable", "registration-waits"].includes(event))
+      hooks.waiting(detail);
     log(event, detail, error);
   };
   const revoked = (error: StrongroomError): void => stop.request({ kind: "fatal", error });

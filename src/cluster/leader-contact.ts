@@ -11,7 +11,7 @@ import { RunningTime } from "../base/running-time.ts";
 import type { LeaderReach } from "../replica/api/cluster-role.ts";
 import type { Peers } from "../replica/api/peers.ts";
 import { statusCall } from "../replica/status.ts";
-import type { ClusterLog, Member } from "../storage/log/cluster-log.ts";
+import { type ClusterLog, hasCandidate, type Member } from "../storage/log/cluster-log.ts";
 
 /** Longer than a failover, so that a failover does not make the other nodes unready. */
 export const silenceMsMax = 5000;
@@ -59,7 +59,10 @@ export class LeaderContact implements LeaderReach {
     if (space.isFull) return "etcd is full";
     const reason = renewalFailure ? ` (${renewalFailure})` : "";
     if (!isRenewed) return `etcd is not responding to this node, or has no quorum${reason}`;
-    if (leader?.alive !== true) return "there is no leader";
+    if (leader?.alive !== true)
+      return hasCandidate(this.deps.log)
+        ? "there is no leader"
+        : "there is no leader, because all running nodes have replica-priority 0";
     if (leader.incarnation === self.incarnation) return "this node cannot append to the log";
     return `node ${leader.nodeId} is not responding as the leader at ${leader.peerAddress}`;
   }

@@ -23,7 +23,7 @@
  * 2. The front ends learn of a stall before any client gets an error because of it, since that
  *    client continues with its next command at once.
  * 3. A node that is a poor choice, because it lacks a KEK, refuses writes, or has a corrupted
- *    store, for example, defers to the others in an election.
+ *    store, for example, defers to the others in an election. So does a read replica.
  * 4. A halted leader resigns, and so does one that has waited for a KEK or disk space for five
  *    seconds. One that merely refuses writes resigns only if another node would accept them,
  *    because a change of leader would otherwise gain nothing.
@@ -47,10 +47,11 @@ import { firstGeneration } from "../control/document.ts";
 import type { Encryption } from "../control/guards.ts";
 import { addMemberFileJob } from "../key-management/member-files.ts";
 import { type ClusterRole, type LeaderReach, noClusterRole } from "../replica/api/cluster-role.ts";
+import { isReadReplica } from "../replica/api/machine-api.ts";
 import { isShortage } from "../replica/prepare/shared-space.ts";
 import type { Replica } from "../replica/replica.ts";
 import { listChanges, readGroupList } from "../state/keyspace/slots/group-list.ts";
-import type { ClusterLog, ClusterRoot } from "../storage/log/cluster-log.ts";
+import { type ClusterLog, type ClusterRoot, mayLead } from "../storage/log/cluster-log.ts";
 import { addEntryRepairJob, addRereadJob } from "./entry-repair.ts";
 import { addSetupJob } from "./group-setup.ts";
 import { addUsersCheck } from "./group-users.ts";
@@ -151,6 +152,7 @@ export class Membership implements ClusterRole {
     log.deferElections(
       () =>
         this.isLeaving ||
+        this.isReadReplica ||
         Boolean(this.speed?.slowness) ||
         replica.executor.waiting ||
         this.refusesWrites ||
@@ -201,6 +203,8 @@ export class Membership implements ClusterRole {
           attractEtcdLeader({ ...deps, speed }, signal),
         );
     }
+    const yielding = { everyMs: 1000, isDue: () => leadership.serves && !mayLead(log.self) };
+    jobs.whileServing("leader-priority", yielding, () => this.handOver());
     const checking: JobOptions = { everyMs: 2000, backoff: 5000, alarm: "etcd-refuses" };
     for (const [name, check] of Object.entries(node.cluster?.accessChecks ?? {}))
       jobs.whileServing(`${name}-access`, checking, check);
@@ -335,6 +339,11 @@ export class Membership implements ClusterRole {
     for (const group of this.trust.accepted.keys()) this.introductions.add(group);
   }
 
+  private get isReadReplica(): boolean {
+    const file = this.replica.node.cluster?.machine?.file;
+    return file !== undefined && isReadReplica(file, file.address);
+  }
+
   /** True if this node refuses writes for a local reason, such as its disk or its clock. */
   private get refusesWrites(): boolean {
     const { writeRefusal } = this.replica;
@@ -356,8 +365,8 @@ export class Membership implements ClusterRole {
   }
 
   /**
-   * A leader whose only problem is that it refuses writes keeps its role if no other node would
-   * accept them.
+   * A leader that merely refuses writes, or whose priority has been set to 0, keeps its role if no
+   * other node would accept writes.
    */
   private async handOver(): Promise<void> {
     const { state, executor } = this.replica;

@@ -33,6 +33,6 @@ export function peersOf(node: Asker, log: ClusterLog): Promise<Peer[]> {
   return Promise.all(others.map(ask));
 }
 
-/** True if the node would accept writes as the leader. */
+/** True if the node may become the leader, and would then accept writes. */
 export const acceptsWrites = (status: NodeStatus | null): boolean =>
-  status?.state === "serving" && status.writesRefused === undefined;
+  status?.state === "serving" && status.writesRefused === undefined && !status.cluster?.neverLeads;

@@ -5,7 +5,7 @@
  * @module
  */
 import type { GroupSummary } from "../storage/log/cluster-groups.ts";
-import type { Member } from "../storage/log/cluster-log.ts";
+import { type Member, mayLead } from "../storage/log/cluster-log.ts";
 
 /**
  * An imbalance must persist for this long before a handover, so that leaders do not move while
@@ -25,7 +25,7 @@ function nextHandover(groups: readonly Group[]): { group: number; to: Member } |
     if (leader !== null) counts.set(machineOf(leader), leadersAt(leader) + 1);
   for (const { group, leader, members } of groups) {
     const [to] = members
-      .filter(({ alive }) => alive)
+      .filter((one) => one.alive && mayLead(one))
       .sort((one, other) => leadersAt(one) - leadersAt(other));
     if (leader !== null && to !== undefined && leadersAt(leader) > leadersAt(to) + 1)
       return { group, to };

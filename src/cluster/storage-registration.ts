@@ -18,7 +18,7 @@ import { epochMax, type Registration } from "../formats/codec/registration.ts";
 import { noStamp } from "../formats/codec/stamp.ts";
 import { definePeerCall } from "../replica/api/peer-call.ts";
 import type { Replica } from "../replica/replica.ts";
-import type { ClusterLog, Member } from "../storage/log/cluster-log.ts";
+import { type ClusterLog, hasCandidate, type Member } from "../storage/log/cluster-log.ts";
 
 /**
  * True until the first registration of a new data directory, which may replace a lost one, or of
@@ -72,6 +72,10 @@ export function refuseOldCopy(
     throw new StrongroomError("WRITER_ROLLED_BACK", detail);
   }
 }
+
+const noCandidate =
+  "all running nodes have replica-priority 0; start another node, or restart one with a higher " +
+  "priority";
 
 /** Errors that are fatal for this node. All other errors are left to the leader. */
 export const finalRefusals = ["NODE_ID_COLLISION", "WRITER_CLONED", "WRITER_ROLLED_BACK"] as const;
@@ -145,6 +149,10 @@ export class StorageRegistration {
     if (this.done && !again) return true;
     const { storageKeys, control } = this.replica;
     const { leader, self } = this.log;
+    if (leader?.alive !== true && !hasCandidate(this.log)) {
+      this.report(new StrongroomError("CLUSTER_NO_LEADER", noCandidate));
+      return false;
+    }
     // The leader can be an earlier process of this node that the others have not declared dead yet.
     if (control.keyringIndex === 0 || leader === null || leader.nodeId === self.nodeId)
       return false;

@@ -12,7 +12,7 @@ import { RunningTime } from "../base/running-time.ts";
 import type { NodeStatus } from "../replica/api/api.ts";
 import type { Peers } from "../replica/api/peers.ts";
 import { statusCall } from "../replica/status.ts";
-import { type ClusterLog, liveOthers, type Member } from "../storage/log/cluster-log.ts";
+import { type ClusterLog, liveOthers, type Member, mayLead } from "../storage/log/cluster-log.ts";
 import { inTime } from "./doctor/examination.ts";
 import { silenceMsMax } from "./leader-contact.ts";
 
@@ -99,7 +99,9 @@ export class UnreachedLeader {
     const replies = (await Promise.all(followers.map(ask))).flat();
     this.tick();
     if (!this.isSuspected) return;
-    const fit = replies.filter(({ status }) => couldLead(status, indexMin));
+    const fit = replies.filter(
+      ({ member, status }) => mayLead(member) && couldLead(status, indexMin),
+    );
     const best = fit.find(({ status }) => status.rebuildsSearch !== true) ?? fit.at(0);
     this.candidate = best?.member.incarnation ?? null;
     if (best !== undefined && this.candidate === candidate && this.mayHandOver("named"))
@@ -107,7 +109,8 @@ export class UnreachedLeader {
     // A node answers only once it has opened its store. A single follower may be the one at fault.
     const opened = followers.filter(({ index }) => index !== undefined);
     const isCertain = this.silentMs >= silenceMsMax + livenessTimeouts * log.failureTimeoutMs;
-    if (replies.length === 0 && opened.length > 1 && isCertain && this.mayHandOver("blind"))
+    const mayHelp = opened.length > 1 && opened.some(mayLead);
+    if (replies.length === 0 && mayHelp && isCertain && this.mayHandOver("blind"))
       await this.handOver("this node cannot reach them either");
   }
 

@@ -150,10 +150,20 @@ export async function joinLog({
   cluster,
   identity,
   trust,
+  settings,
 }: NodeContext): Promise<ClusterLog | null> {
   if (cluster === null || trust === null) return null;
   const { peerAddress, clientAddress, tlsPort, sentinelPort } = cluster;
-  const self = { nodeId: identity.id, peerAddress, clientAddress, tlsPort, sentinelPort };
+  const self = {
+    nodeId: identity.id,
+    peerAddress,
+    clientAddress,
+    tlsPort,
+    sentinelPort,
+    get priority() {
+      return settings.replicaPriority;
+    },
+  };
   return cluster.root.openLog(self, trust.livenessKeys);
 }
 

@@ -21,16 +21,17 @@ const budgetMin = settingTable["work-budget"].min;
 /** Keeps the overhead of headers and commits small, and saves memory. */
 const flushBytesDefault = settingTable["flush-bytes"].default;
 
-/** The search parameters: the property that holds each one, and its range. */
-const searchParameters = {
+/** The parameters that need only a range check, and the property that holds each one. */
+const plainParameters = {
+  "replica-priority": { property: "replicaPriority", min: 0, max: 2 ** 31 - 1 },
   "search-bytes-max": { property: "searchBytesMax", min: 1 << 20, max: Number.MAX_SAFE_INTEGER },
   "search-default-dialect": { property: "searchDialect", min: 1, max: 4 },
   "search-timeout": { property: "searchTimeoutMs", min: 1, max: 10_000 },
   "search-timeout-max": { property: "searchTimeoutMsMax", min: 1, max: 10_000 },
 } as const;
 
-const isSearchParameter = (name: string): name is keyof typeof searchParameters =>
-  Object.hasOwn(searchParameters, name);
+const isPlainParameter = (name: string): name is keyof typeof plainParameters =>
+  Object.hasOwn(plainParameters, name);
 
 /** @param segmentBytes - A run larger than a segment gets a segment of its own size. */
 export function flushLimitsOf(options: NodeOptions, segmentBytes: number): FlushLimits {
@@ -54,6 +55,7 @@ export class NodeSettings implements EngineSettings {
   readMsMax: number;
   readonly memory: MemoryLimits;
   readonly clock: NodeClock;
+  replicaPriority: number;
   searchBytesMax: number;
   searchDialect: number;
   searchTimeoutMs: number;
@@ -76,6 +78,7 @@ export class NodeSettings implements EngineSettings {
     this.workBudget = settingOf(options, "work-budget");
     this.readMsMax = settingOf(options, "busy-reply-threshold");
     this.memory = new MemoryLimits(options.valueBytesMax);
+    this.replicaPriority = settingOf(options, "replica-priority");
     this.searchBytesMax = options.searchBytesMax ?? searchBytesFor(memoryBytes);
     this.searchDialect = settingOf(options, "search-default-dialect");
     this.searchTimeoutMs = settingOf(options, "search-timeout");
@@ -87,7 +90,7 @@ export class NodeSettings implements EngineSettings {
     if (name === "index-bytes-max") return String(this.indexBytesMax);
     if (name === "work-budget") return String(this.workBudget);
     if (name === "busy-reply-threshold") return String(this.readMsMax);
-    if (isSearchParameter(name)) return String(this[searchParameters[name].property]);
+    if (isPlainParameter(name)) return String(this[plainParameters[name].property]);
     // `trusted` is an action, after which the clock is guarded as before.
     if (name === "clock") return "guarded";
     if (!isNodeSetting(name)) return null;
@@ -99,7 +102,7 @@ export class NodeSettings implements EngineSettings {
     if (name === "index-bytes-max") return this.setIndexLimit(value);
     if (name === "work-budget") return this.setBudget(value);
     if (name === "busy-reply-threshold") return this.setReadLimit(value);
-    if (isSearchParameter(name)) return this.setSearch(name, value);
+    if (isPlainParameter(name)) return this.setPlain(name, value);
     if (name !== "cache-bytes") return isNodeSetting(name) ? atStart : "Unknown option";
     if (!/^\d{1,15}$/.test(value) || Number(value) < cacheBytesMin)
       return `argument must be a number of bytes, at least ${cacheBytesMin}`;
@@ -130,8 +133,8 @@ export class NodeSettings implements EngineSettings {
     return null;
   }
 
-  private setSearch(name: keyof typeof searchParameters, value: string): string | null {
-    const { property, min, max } = searchParameters[name];
+  private setPlain(name: keyof typeof plainParameters, value: string): string | null {
+    const { property, min, max } = plainParameters[name];
     if (!/^\d{1,16}$/.test(value) || Number(value) < min || Number(value) > max)
       return `argument must be between ${min} and ${max} inclusive`;
     this[property] = Number(value);

@@ -180,6 +180,7 @@ function roleOf(group: StatusSource, log: ClusterLog): ClusterStatus {
     cutOff: reach.loss?.explain() ?? null,
     leader: log.leader?.nodeId ?? null,
     incapable: incapacityOf(group),
+    ...(log.self.priority === 0 && { neverLeads: true }),
     ...(plaintextInEtcd && { plaintextInEtcd }),
     ...(migration && { movedShare: migration.scannedShare }),
     ...(speed && {

@@ -148,6 +148,17 @@ export const failoverSettings = {
     help: "do not spread the groups' leaders across machines, or move etcd's leader to the group's",
     node: true,
   },
+  "replica-priority": {
+    kind: "count",
+    min: 0,
+    max: 2 ** 31 - 1,
+    default: 100,
+    help: "0 keeps this node from becoming the leader; otherwise, elections prefer lower numbers",
+    details: "The configuration file and CONFIG also accept the name `slave-priority`.",
+    see: "cluster.md#choose-which-nodes-lead",
+    node: true,
+    configGet: true,
+  },
   "failure-timeout": {
     kind: "duration",
     min: 1000,
@@ -161,6 +172,7 @@ export const failoverSettings = {
     max: 9,
     default: 2,
     help: "stores that must hold a log entry before etcd drops it; 1 for a single-node group",
+    details: "A cluster from `cluster init` keeps at least 3 while five machines vote.",
   },
   "confirm-reads": {
     kind: "switch",

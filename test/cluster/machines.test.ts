@@ -149,7 +149,6 @@ test("join: two machines join at once, although one is killed", { timeout }, asy
   await Promise.all([b.says(), c.join(token).says()]);
   await expectVoters(a, b, c);
   expect(await c.call("GET", "single")).toBe("kept");
-  await d.join(token).fails("JOIN_CLUSTER_FULL");
 });
 
 test("etcd: it admits nobody else, and has no secret in a file or its environment", async () => {

@@ -12,7 +12,16 @@ import { Decay } from "./decay.ts";
 import { ask } from "./healing.ts";
 import { machinePorts, partsOf } from "./machines.ts";
 import type { LinkState, Network } from "./network.ts";
-import { directoryEtcd, etcds, groups, hasDecay, hasOwnEtcd, members, nodes } from "./options.ts";
+import {
+  directoryEtcd,
+  etcds,
+  groups,
+  hasDecay,
+  hasOwnEtcd,
+  members,
+  nodes,
+  toleratedFailures,
+} from "./options.ts";
 import { nodeStates } from "./states.ts";
 
 const all = [...members, ...nodes];
@@ -65,7 +74,7 @@ export class Faults {
     const cause = async (): Promise<void> => {
       while (performance.now() < endMs) {
         await choices.of(this.kinds)();
-        // Any two of three machines are a majority. If the faults came faster than the restarts,
+        // Two faults can cost the majority. If the faults came faster than the restarts,
         // there would be few writes to lose.
         const wanted = hasOwnEtcd && !choices.once(4) ? counts.succeeded + 50 : 0;
         await delay(500 + choices.below(2000));
@@ -121,6 +130,9 @@ export class Faults {
           () => this.cutPower(),
         ]
       : []),
+    ...(toleratedFailures > 1
+      ? [() => this.killTwo(), () => this.killTwo(), () => this.wipeTwo()]
+      : []),
     ...(etcds.length <= 1
       ? []
       : [
@@ -144,6 +156,21 @@ export class Faults {
     const start = await this.cluster.switchOff(name);
     await delay(ms);
     start();
+  }
+
+  private twoMachines(): string[] {
+    const first = this.choices.of(nodes);
+    return [first, this.choices.of(nodes.filter((name) => name !== first))];
+  }
+
+  private async killTwo(): Promise<void> {
+    await Promise.all(this.twoMachines().map((name) => this.kill([name])));
+  }
+
+  /** Two stores vanish at once. Only one member does, because two would need an operator. */
+  private wipeTwo(): Promise<void> {
+    const [first, second] = this.twoMachines();
+    return this.wipe([first, `${first}/data`], `${second}/data`);
   }
 
   /** The machines return in any order. A cold start takes long, so this fault is rare. */
@@ -239,8 +266,9 @@ export class Faults {
   /** Chooses some machines, and all others or a part of them. */
   private sides(): [string[], string[]] {
     const { choices } = this;
-    const isAlone = hasOwnEtcd || choices.once(2);
-    const some = isAlone ? [choices.of(all)] : [choices.of(members), choices.of(nodes)];
+    const isAlone = (hasOwnEtcd && toleratedFailures === 1) || choices.once(2);
+    const two = () => (hasOwnEtcd ? this.twoMachines() : [choices.of(members), choices.of(nodes)]);
+    const some = isAlone ? [choices.of(all)] : two();
     const others = (names: string[]) => names.filter((name) => !some.includes(name));
     const parts = hasOwnEtcd ? [[choices.of(others(all))]] : [members, nodes];
     return [some, others(choices.of([all, ...parts]))];
@@ -313,16 +341,16 @@ export class Faults {
     rmSync(file, { force: true });
   }
 
-  private async wipe(from: readonly string[]): Promise<void> {
+  private async wipe(from: readonly string[], ...also: string[]): Promise<void> {
     if (this.wiping) return;
     this.wiping = true;
-    const name = this.choices.of(from);
+    const names = [this.choices.of(from), ...also];
     const ms = this.duration();
-    this.note(`${name}: disk replaced by an empty one, off for ${ms} ms`);
-    const start = await this.cluster.switchOff(name);
-    this.cluster.wipe(name);
+    this.note(`${names.join(" and ")}: disk replaced by an empty one, off for ${ms} ms`);
+    const starts = await Promise.all(names.map((name) => this.cluster.switchOff(name)));
+    for (const name of names) this.cluster.wipe(name);
     await delay(ms);
-    start();
+    for (const start of starts) start();
     void this.restored().then(() => {
       this.wiping = false;
     });

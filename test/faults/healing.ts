@@ -8,7 +8,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { Reply } from "../support/resp.ts";
 import { connectTo, type FaultCluster } from "./cluster.ts";
 import type { Network } from "./network.ts";
-import { type Etcd, groups, hasOwnEtcd, homeOf, nodes } from "./options.ts";
+import { type Etcd, groups, hasOwnEtcd, homeOf, nodes, toleratedFailures } from "./options.ts";
 
 const answerMsMax = 5000;
 /** Long enough for every lease and liveness record to expire. */
@@ -51,13 +51,13 @@ async function problemsAt(cluster: FaultCluster, node: string, ...flags: string[
   return JSON.parse(output).problems as string[];
 }
 
-/** Every machine must report that all three are up. */
+/** Every machine must report that all are up, and how many may fail. */
 async function machineProblem(cluster: FaultCluster): Promise<string | undefined> {
   for (const node of nodes) {
     const { output } = await cluster.administer(node, ["cluster", "status", "--json"]);
     const status = output.replaceAll(/\s+/g, " ");
     const up = status.match(/"condition": ?"up"/g) ?? [];
-    if (up.length !== nodes.length || !/"failoverProblem": ?""/.test(status))
+    if (up.length !== nodes.length || JSON.parse(output).toleratedFailures !== toleratedFailures)
       return `${node} reports ${status}`;
   }
   return undefined;

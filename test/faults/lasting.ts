@@ -1,5 +1,6 @@
 /**
  * Checks that a cluster with its own etcd keeps serving during a fault of the leader's machine.
+ * Of five machines, a second one is off during that time.
  * The random faults cannot show this, because they end within seconds.
  * @module
  */
@@ -8,7 +9,7 @@ import type { FaultCluster } from "./cluster.ts";
 import { ask } from "./healing.ts";
 import { machinePorts } from "./machines.ts";
 import type { LinkState, Network } from "./network.ts";
-import { nodes, seed } from "./options.ts";
+import { nodes, seed, toleratedFailures } from "./options.ts";
 
 /** Longer than any lease, so that no success can rest on one from before the fault. */
 const servingMs = 8000;
@@ -57,7 +58,11 @@ export async function checkLastingFault(
   const others = nodes.filter((name) => name !== leader);
   const faults = faultsOf(cluster, network, [leader, ...others]);
   const [what, begin] = faults[(seed + round) % faults.length];
-  const end = await begin();
+  const second = toleratedFailures > 1 ? others[2 + (round % 2)] : null;
+  const [end, start] = await Promise.all([
+    begin(),
+    second === null ? null : cluster.switchOff(second),
+  ]);
   const beginMs = performance.now();
   let reply: unknown;
   let failedMs = 0;
@@ -67,7 +72,8 @@ export async function checkLastingFault(
     if (reply !== "OK") failedMs = ms;
   }
   end();
-  const text = `while ${leader} ${what}, ${others[1]}`;
+  start?.();
+  const text = `while ${leader} ${what}${second === null ? "" : ` and ${second} is off`}, ${others[1]}`;
   if (reply !== "OK") return [`${text} answers a write with ${reply}`];
   note(`${text} executes every write that is sent after ${failedMs} ms`);
   return [];

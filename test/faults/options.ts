@@ -11,6 +11,7 @@ const { values } = parseArgs({
     groups: { type: "string", default: "1" },
     etcds: { type: "string", default: "1" },
     "own-etcd": { type: "boolean", default: false },
+    machines: { type: "string", default: "3" },
     seed: { type: "string", default: String(randomInt(1_000_000)) },
   },
 });
@@ -21,13 +22,17 @@ export const hasDecay = durationMs >= 60_000;
 export const seed = Number(values.seed);
 /** The cluster is made by `cluster init`, so etcd has no machines of its own. */
 export const hasOwnEtcd = values["own-etcd"];
+const groupSize = Number(values.machines);
+/** How many machines of a group may fail at once. */
+export const toleratedFailures = (groupSize - 1) / 2;
 const areCountsValid =
+  (groupSize === 3 || (groupSize === 5 && hasOwnEtcd)) &&
   [values.groups, values.etcds].every((text) => /^[1-9]$/.test(text)) &&
   Number(values.etcds) <= Number(values.groups) &&
   (!hasOwnEtcd || values.groups === "1");
 if (!(durationMs > 0) || !Number.isInteger(seed) || !areCountsValid) {
   console.error("usage: npm run test:faults -- [--minutes 2] [--groups 1] [--etcds 1] [--seed N]");
-  console.error("       npm run test:faults -- [--minutes 2] --own-etcd [--seed N]");
+  console.error("       npm run test:faults -- [--minutes 2] --own-etcd [--machines 5] [--seed N]");
   process.exit(2);
 }
 
@@ -49,8 +54,8 @@ export function homeOf(group: number): Etcd {
   return homes.length === 1 ? directoryEtcd : homes[group % homes.length];
 }
 
-/** The three nodes of each group. */
+/** The nodes of each group. */
 export const groups = Array.from({ length: Number(values.groups) }, (_, group) =>
-  [1, 2, 3].map((n) => `node-${3 * group + n}`),
+  Array.from({ length: groupSize }, (_, n) => `node-${groupSize * group + n + 1}`),
 );
 export const nodes = groups.flat();

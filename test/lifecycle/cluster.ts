@@ -122,7 +122,7 @@ export class Cluster {
   /** Prepares the machines that a group needs to reach its full size. */
   addMissing(group: number): Node[] {
     const length = sizeOf(group) - this.nodes.filter((node) => node.group === group).length;
-    return Array.from({ length }, () => this.add(group));
+    return Array.from({ length: Math.max(0, length) }, () => this.add(group));
   }
 
   configure(node: Node): void {

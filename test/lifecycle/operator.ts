@@ -117,11 +117,12 @@ export class Operator {
     }
   }
 
-  async requireRefusal(line: string, at: Node, refusal: RegExp): Promise<void> {
-    const command = this.spawn(line, at);
+  async requireRefusal(line: string, at: Node, refusal: RegExp, offline = false): Promise<string> {
+    const command = this.spawn(line, at, offline);
     await command.ended;
     assert.notEqual(command.child.exitCode, 0, `\`${line}\` was not refused`);
     if (!outages.test(command.output)) assert.match(command.output, refusal);
+    return command.output;
   }
 
   /** An interrupted step is interrupted at its first opportunity, and at some later ones. */

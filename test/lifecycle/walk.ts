@@ -52,7 +52,10 @@ async function conclude(operator: Operator): Promise<void> {
   await operator.writer.ballast.check();
   await operator.run("cluster doctor --deep");
   await operator.run("verify");
-  assert.match(await operator.run("health"), /^(the cluster can lose any one machine\n)?no alarm/);
+  const { hasOwnEtcd, nodes } = operator.cluster;
+  const lost = nodes.length === 5 ? "two machines" : "one machine";
+  const verdict = hasOwnEtcd ? `the cluster can lose any ${lost}\n` : "";
+  assert.match(await operator.run("health"), new RegExp(`^${verdict}no alarm`));
 }
 
 /** Opens all ports for the intruders. Nobody updates the password in a later group's settings. */

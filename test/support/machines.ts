@@ -119,21 +119,26 @@ export class Machine {
     return runProgram([...words, ...this.place]);
   }
 
+  async callOnce(...words: string[]): Promise<string> {
+    const client = await Client.open({ host: this.host, port });
+    try {
+      await client.call("AUTH", Buffer.from(password));
+      return String(await client.call(...words));
+    } finally {
+      client.close();
+    }
+  }
+
   /** Repeats an idempotent command until it succeeds, because a failover may be in progress. */
   async call(...words: string[]): Promise<string> {
     let result = "";
     const attempt = async (): Promise<boolean> => {
-      let client: Client | undefined;
       try {
-        client = await Client.open({ host: this.host, port });
-        await client.call("AUTH", Buffer.from(password));
-        result = String(await client.call(...words));
+        result = await this.callOnce(...words);
         return true;
       } catch (error) {
         result = String(error);
         return false;
-      } finally {
-        client?.close();
       }
     };
     await until(attempt, () => `${result}\n${this.process.output}`);

@@ -60,7 +60,8 @@ function Node({ member, group, done }: { member: Member; group: Group; done(): v
         {state === "serving" && <small class="muted">{progress}</small>}
       </div>
       {self && <small class="here">this node</small>}
-      {tone === "good" && (
+      {member.neverLeads && <small class="muted">replica-priority 0</small>}
+      {tone === "good" && !member.neverLeads && (
         <Opener
           small
           needs="admin"
@@ -188,15 +189,15 @@ function Etcd({ etcd, isOnly }: { etcd: Report | undefined; isOnly: boolean }) {
 }
 
 function Machines({ report }: { report: NonNullable<Report["machines"]> }) {
-  const { machines, failoverProblem } = report;
-  const tones: Record<string, Tone> = { up: "good", down: "bad" };
+  const { machines, failoverProblem, toleratedFailures } = report;
+  const tones: Record<string, Tone> = { up: "good", "read replica": "good", down: "bad" };
   return (
     <section class="card etcd" aria-label="Machines">
       <header>
         <h2>Machines</h2>
         <p class="muted">
           {failoverProblem === ""
-            ? "The cluster can lose any one machine"
+            ? `The cluster can lose any ${toleratedFailures > 1 ? "two machines" : "one machine"}`
             : `The cluster cannot afford to lose a machine, because ${failoverProblem}`}
         </p>
       </header>

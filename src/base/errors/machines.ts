@@ -41,9 +41,11 @@ export const machineErrors = {
   },
   JOIN_CLUSTER_FULL: {
     retryable: false,
-    what: "the cluster already has three machines",
+    what: "the cluster has no room for another machine",
     kept: "this machine was not added",
-    todo: "name the machine whose place this one takes with --replace",
+    todo:
+      "name the machine whose place this one takes with --replace; to grow beyond five machines, " +
+      "divide the data among shard groups (docs/operations/cluster.md#several-groups)",
   },
   LOCKOUT_NEEDS_MACHINE: {
     retryable: true,
@@ -89,12 +91,12 @@ export const machineErrors = {
   },
   MACHINE_IS_VOTER: {
     retryable: false,
-    what: "this machine votes and is still responding, or the others have no majority without it",
+    what: "the cluster still needs this machine's vote or its node",
     kept: unchanged,
     todo:
       "run `strongroom cluster join TOKEN --announce HOST --replace NODE` on a new machine; or, " +
-      "while two others work, switch it off or block its ports, and run `strongroom cluster " +
-      "remove NODE` on one of them",
+      "while the others have a majority, switch it off or block its ports, and run `strongroom " +
+      "cluster remove NODE` on one of them; if another machine is down, start or remove that first",
   },
   MACHINE_REMOVED: {
     retryable: false,
@@ -102,7 +104,7 @@ export const machineErrors = {
     kept: "the other machines have the data",
     todo:
       "delete its data and etcd directories; to add it again, then run `strongroom cluster join " +
-      "TOKEN --announce HOST`, with --replace if the cluster has three machines",
+      "TOKEN --announce HOST`, with --replace if the cluster has five machines",
   },
   MACHINE_SUPERSEDED: {
     retryable: false,
@@ -133,8 +135,16 @@ export const machineErrors = {
     what: "another machine of the cluster may still be running",
     kept: "no data was changed",
     todo:
-      "if two machines work, use `cluster join --replace` instead; otherwise, stop all other " +
+      "if a majority works, use `cluster join --replace` instead; otherwise, stop all other " +
       "machines, and name each of them in --lost",
+  },
+  RECOVERY_OTHER_SURVIVOR: {
+    retryable: false,
+    what: "the recovery must run on another surviving machine",
+    kept: unchanged,
+    todo:
+      "leave this machine running, and run the same command on that one; only if its data is " +
+      "unusable, stop it, and add it to --lost here",
   },
   RECOVERY_STILL_WRITING: {
     retryable: false,

@@ -19,6 +19,7 @@ function member(nodeId: string, changes: Partial<ClusterMember> = {}): ClusterMe
     peerAddress: `${nodeId}:6382`,
     durableIndex: 90,
     alive: true,
+    neverLeads: false,
     leads: nodeId === "a",
     self: nodeId === "a",
     state: "serving",

@@ -32,7 +32,7 @@ Example:
   On the first machine, which prints a token:
   $ strongroom cluster init --announce 10.0.0.1 --kek file:/etc/strongroom/kek
 
-  On each of two other machines, with its own address and the same KEK:
+  On two or four other machines, with its own address and the same KEK:
   $ strongroom cluster join TOKEN --announce 10.0.0.2 \\
       --kek file:/etc/strongroom/kek`;
 
@@ -54,7 +54,7 @@ export function addCluster(
     .summary("show all nodes")
     .description(
       "Shows the address, role and progress of every node. For a cluster from `cluster init`, " +
-        "it also shows the machines, and whether the cluster can lose one.",
+        "it also shows the machines, and how many of them the cluster can lose.",
     )
     .addHelpText("after", "\nExample:\n  $ strongroom cluster status --data-dir rooms")
     .action(async (options: Options) => {
@@ -105,7 +105,8 @@ function addRemove(cluster: Command, context: CliContext): void {
       "Removes a node from the cluster, which may be the one that receives the command. A " +
         "running node stops as after SIGTERM, so a leader first hands over. Delete its data " +
         "afterwards, because it may be encrypted under keys that are retired later. In a " +
-        "cluster from `cluster init`, a machine that can vote must be down, and two others up.",
+        "cluster from `cluster init`, a running machine that votes can be removed only if at " +
+        "least three others vote, and all of them work.",
     )
     .argument("<node>", "id of the node, as in `cluster status`, or the address of a machine")
     .option("--request-id <id>", "retry a request whose response was lost")

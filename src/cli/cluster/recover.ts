@@ -43,7 +43,7 @@ function nodesOf(options: Options): number {
   if (/^[1-9]\d{0,2}$/.test(String(nodes))) return Number(nodes);
   const advice =
     "pass --nodes with the number of nodes that have data or, in a cluster from `cluster init`, " +
-    "--lost with the addresses of all other machines; see docs/operations/recovery.md";
+    "--lost with the addresses of the lost machines; see docs/operations/recovery.md";
   throw new StrongroomError("CONFIG_INVALID", advice);
 }
 
@@ -200,7 +200,7 @@ export function addRecover(cluster: Command, deps: RecoverDeps, start: Start): v
   addSettingFlags(command, (name) => targetSettings.includes(name));
   const ofMachines = inGroup(command, "For a cluster from `cluster init`:", () =>
     command
-      .option("--lost <nodes>", "the ids or addresses of all other machines, with commas, or none")
+      .option("--lost <nodes>", "the ids or addresses of the lost machines, with commas, or none")
       .option("--yes", "confirm that those machines are wiped or stay off")
       .option("--setup-only", "exit when done, so that a service manager can run `serve`")
       .addOption(new Option("--default-key-file").hideHelp()),

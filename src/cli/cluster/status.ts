@@ -10,10 +10,11 @@ import { renderTable } from "../table.ts";
 function rowOf(member: ClusterMember, members: readonly ClusterMember[]): (string | number)[] {
   const { nodeId, clientAddress, leads, alive, state, appliedIndex, self } = member;
   const answers = state !== "unreachable" && state !== "stopped";
+  const follower = member.neverLeads ? "follower (priority 0)" : "follower";
   return [
     `${nodeId}${self ? " (asked)" : ""}`,
     clientAddress,
-    state === "stopped" ? "-" : leads ? "leader" : "follower",
+    state === "stopped" ? "-" : leads ? "leader" : follower,
     alive || state === "stopped" ? state : "silent",
     answers ? appliedIndex : "-",
     answers ? lagOf(member, members) : "-",

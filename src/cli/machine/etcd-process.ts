@@ -14,6 +14,7 @@ import { etcdBytesFor } from "../../base/memory-budget.ts";
 import { clientUrlOf, peerUrlOf } from "../../cluster/machines/addresses.ts";
 import { memoryBytes } from "../../platform/process/memory.ts";
 import type { Supervisor } from "../../platform/process/supervisor.ts";
+import { learnersMax } from "../../storage/log/etcd/members/plan.ts";
 import type { Host } from "./host.ts";
 import { tlsPaths } from "./link.ts";
 
@@ -84,7 +85,7 @@ export function etcdArguments(host: Host, overrides: EtcdFlags): string[] {
     "peer-skip-client-san-verification": true,
     "tls-min-version": "TLS1.3",
     "enable-grpc-gateway": false,
-    "max-learners": 2,
+    "max-learners": learnersMax,
     "quota-backend-bytes": quotaBytes,
     "compaction-batch-limit": 100,
     // etcd's own log makes a write durable, so its database file may be committed less often. The

@@ -9,16 +9,30 @@ import {
   isStrongroomError,
   StrongroomError,
 } from "../../base/errors.ts";
+import { othersIn } from "../../cluster/machines/addresses.ts";
+import { votersMin } from "../../storage/log/etcd/members/plan.ts";
 import { commandLine } from "../command-line.ts";
 import { givenFlags } from "../flags.ts";
 import type { Host } from "./host.ts";
 
 type Machine = Pick<Host, "request" | "file" | "own" | "etcdDir">;
 
+/** Up to three machines cannot lose their majority and still have two survivors that vote. */
+const mayHaveSurvivors = ({ file }: Machine): boolean => othersIn(file).length >= votersMin;
+
+export const omitSurvivors = (machine: Machine): string =>
+  mayHaveSurvivors(machine)
+    ? "; if another one has survived, start it, and omit it from --lost"
+    : "";
+
 /** The command that continues the cluster on this machine, in backticks. */
-export function recoverCommand({ request, file }: Machine, ...flags: string[]): string {
-  const others = [...file.voters, ...file.learners].filter((one) => one !== file.address);
-  const lost = (file.state === "renew" ? file.lost : others.join(",")) || "none";
+export function recoverCommand(machine: Machine, ...flags: string[]): string {
+  return commandWithLost(machine, machine.request.options.lost as string | undefined, flags);
+}
+
+/** @param given - The value of `--lost`. By default, it names all other machines. */
+function commandWithLost({ request, file }: Machine, given?: string, flags: string[] = []): string {
+  const lost = (file.state === "renew" ? file.lost : (given ?? othersIn(file).join())) || "none";
   const { ignoreBackup, from } = request.options;
   const words = ["cluster", "recover", "--lost", lost, "--yes"];
   if (ignoreBackup === true && !flags.includes("--ignore-backup")) words.push("--ignore-backup");
@@ -36,6 +50,7 @@ const rejoinCommand = (machine: Machine): string =>
   setupCommand(machine, "join", "TOKEN", "--replace", machine.file.address);
 
 const discardEntries = (machine: Machine): string =>
+  (mayHaveSurvivors(machine) ? "if another machine has survived, recover on that one; " : "") +
   "to continue with the node's data, and discard the rest, run " +
   recoverCommand(machine, "--from", machine.file.nodes[machine.file.address] ?? "NODE");
 
@@ -72,8 +87,11 @@ const advice: Partial<Record<ErrorCode, (machine: Machine, facts: ErrorFacts) =>
   RECOVERY_FORK: discardEntries,
   RECOVERY_LATER_ENTRIES: discardEntries,
   RECOVERY_NOT_LOST: (machine) =>
-    "if two machines work, no recovery is needed, so follow `strongroom cluster doctor`; " +
-    `otherwise, stop all other machines, and run ${recoverCommand(machine)}`,
+    "if a majority works, no recovery is needed, so follow `strongroom cluster doctor`; " +
+    (mayHaveSurvivors(machine)
+      ? "otherwise, start the survivors, and name only the other machines in --lost; a survivor " +
+        "that does not work must be stopped and named too"
+      : `otherwise, stop all other machines, and run ${commandWithLost(machine)}`),
   RECOVERY_UNFINISHED: (machine) =>
     `run ${recoverCommand(machine)}; if the other machines have returned instead, run ` +
     rejoinCommand(machine),

@@ -1,13 +1,14 @@
 // Goal: no join or recovery drops the last copy of the data, or admits a second copy of a machine.
 import { expect, test } from "vitest";
 import {
-  failoverProblem,
+  faultToleranceOf,
   type MachineStatus,
   type MemberFile,
 } from "../../replica/api/machine-api.ts";
 import type { Host } from "./host.ts";
 import { requirePlace } from "./join-checks.ts";
 import { requireLost } from "./recover.ts";
+import { requireBestSurvivor } from "./survivors.ts";
 
 function machine(name: string, changes: Partial<MachineStatus> = {}): MachineStatus {
   const healthy = { isVoter: true, isMemberUp: true, isNodeUp: true, hasStore: true };
@@ -15,7 +16,7 @@ function machine(name: string, changes: Partial<MachineStatus> = {}): MachineSta
 }
 
 const dead = { isMemberUp: false, isNodeUp: false, hasStore: false };
-const [a, b, c] = ["a", "b", "c"].map((name) => machine(name));
+const [a, b, c, d, e] = ["a", "b", "c", "d", "e"].map((name) => machine(name));
 const empty = ["a", "b"].map((name) => machine(name, { hasStore: false }));
 const deadC = machine("c", dead);
 const dataOfC = { nodeId: "node-c", historyId: "h" };
@@ -27,7 +28,9 @@ const place = (machines: MachineStatus[], candidate: object) =>
   );
 
 test.each([
-  ["cluster remove c:1", [a, b, { ...deadC, isVoter: false }], {}],
+  ["cluster remove c:1", [a, b, d, e, { ...deadC, isVoter: false }], {}],
+  ["JOIN_CLUSTER_FULL", [a, b, c, d, e], {}],
+  ["cluster remove c:1", [a, b, deadC, d, { ...e, ...dead }], { replace: "e" }],
   ["add --replace c:1", [a, b, deadC], { address: "c:1" }],
   ["MACHINE_UNKNOWN", [a, b, c], { replace: "x" }],
   ["c:1 is not responding", [a, b, deadC], { replace: "b" }],
@@ -43,23 +46,35 @@ test("join: the last complete store may be copied or brought along", () => {
   expect(place([...empty, deadC], { replace: "c:1", data: dataOfC })).toBe(deadC);
 });
 
-test("failover: it needs three running voters and two complete stores", () => {
-  expect(failoverProblem([empty[0], b, c])).toBeNull();
-  expect(failoverProblem([a, b, c, machine("d", { ...dead, isVoter: false })])).toBeNull();
-  for (const machines of [
-    [a, b],
-    [a, b, deadC],
-    [a, b, { ...c, isVoter: false }],
-    [...empty, c],
-  ])
-    expect(failoverProblem(machines)).not.toBeNull();
+const barred = (one: MachineStatus) => ({ ...one, neverLeads: true });
+
+test.each<[string, MachineStatus[], number]>([
+  ["two machines", [a, b], 0],
+  ["three with two stores", [empty[0], b, c], 1],
+  ["three with one store", [...empty, c], 0],
+  ["three with a dead one", [a, b, deadC], 0],
+  ["three with two votes", [a, b, { ...c, isVoter: false }], 0],
+  ["three and a dead learner", [a, b, d, { ...deadC, isVoter: false }], 1],
+  ["three with one at priority 0", [a, b, barred(c)], 1],
+  ["three with two at priority 0", [a, barred(b), barred(c)], 0],
+  ["four voters", [a, b, c, d], 1],
+  ["four voters with a dead one", [a, b, deadC, d], 0],
+  ["five with three stores", [...empty, c, d, e], 2],
+  ["five with two stores", [...empty, c, d, { ...e, hasStore: false }], 1],
+  ["five between the promotions", [a, b, c, d, { ...e, isVoter: false }], 1],
+  ["five with a dead one", [a, b, deadC, d, e], 1],
+  ["five with two dead ones", [a, b, deadC, d, { ...e, ...dead }], 0],
+  ["five with three at priority 0", [a, b, ...[c, d, e].map(barred)], 1],
+])("failover: the tolerance of %s", (_name, machines, expected) => {
+  const { toleratedFailures, failoverProblem } = faultToleranceOf(machines);
+  expect([toleratedFailures, failoverProblem === ""]).toEqual([expected, expected > 0]);
 });
 
-test("recover: every other machine must be named", async () => {
+test("recover: of three machines, both others must be named", async () => {
   const known: Partial<MemberFile> = {
     address: "a:1",
-    voters: ["a:1", "b:1"],
-    learners: ["c:1"],
+    voters: ["a:1", "b:1", "c:1"],
+    learners: [],
     nodes: { "b:1": "node-b" },
   };
   const recover = (lost: string) =>
@@ -67,4 +82,36 @@ test("recover: every other machine must be named", async () => {
   await expect(recover("node-b")).rejects.toThrow("does not name c:1");
   await expect(recover("none")).rejects.toThrow("does not name b:1");
   await expect(recover("a,b,c")).rejects.toThrow("MACHINE_UNKNOWN");
+});
+
+const at = (appliedIndex: number, leader = 0n) => ({ appliedIndex, leader });
+type Statuses = Record<string, ReturnType<typeof at> | null>;
+
+/** The outcome on each of the survivors, of which `r` has no vote. */
+function choose(statuses: Statuses, state: MemberFile["state"] = "member") {
+  const outcomes = Object.keys(statuses).map((address, _, all) => {
+    const others = all.filter((one) => one !== address);
+    const file = { address, voters: [..."abcde"], state };
+    return requireBestSurvivor(file, others, async (one) => statuses[one]).then(
+      () => "recovers",
+      (error) => error.code.replace("RECOVERY_", ""),
+    );
+  });
+  return Promise.all(outcomes).then((all) => all.join(" "));
+}
+
+test.each<[string, Statuses, string]>([
+  ["the longer log wins", { a: at(7), b: at(8) }, "OTHER_SURVIVOR recovers"],
+  ["only one of equals wins", { b: at(7), a: at(7) }, "OTHER_SURVIVOR recovers"],
+  ["a stopped one cannot be compared", { a: at(7), b: null }, "NOT_LOST NOT_LOST"],
+  ["one still has a leader", { a: at(7), b: at(7, 1n) }, "NOT_LOST NOT_LOST"],
+  ["a learner's leader means nothing", { a: at(7), r: at(7, 1n) }, "recovers OTHER_SURVIVOR"],
+  ["three are a majority", { a: at(7), b: at(7), c: at(7) }, "NOT_LOST NOT_LOST NOT_LOST"],
+  ["a sole one need not run", { a: null }, "recovers"],
+])("recover: among the survivors, %s", async (_name, statuses, expected) => {
+  expect(await choose(statuses)).toBe(expected);
+});
+
+test("recover: an interrupted recovery continues, unless the other survivor has left", async () => {
+  expect(await choose({ a: null, b: at(7) }, "salvage")).toBe("recovers NOT_LOST");
 });

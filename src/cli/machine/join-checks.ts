@@ -15,7 +15,7 @@ import { within } from "../../platform/objects/objects.ts";
 import { openObjectStore } from "../../platform/objects/open.ts";
 import type { MachineStatus } from "../../replica/api/machine-api.ts";
 import { storedPasswords } from "../../servers/redis/config/options.ts";
-import { voterCount } from "../../storage/log/etcd/members/plan.ts";
+import { hasRoom } from "../../storage/log/etcd/members/plan.ts";
 import { bucketOptionsOf } from "../settings/bucket.ts";
 import type { Settings } from "../settings/resolve.ts";
 import { clusterFull } from "./member.ts";
@@ -67,9 +67,14 @@ export function requirePlace(
   const original = machines.find(({ nodeId }) => nodeId === data?.nodeId);
   if (original !== undefined && (original !== old || original.isNodeUp))
     mismatch(`the data directory is a copy of that of ${original.address}; use an empty one`);
-  if (kept.length >= voterCount)
+  if (!hasRoom(kept.map((one) => ({ isLearner: !one.isVoter, isUp: one.isMemberUp }))))
     throw clusterFull(kept.find(({ isVoter, isMemberUp }) => !isVoter && !isMemberUp)?.address);
   const dead = kept.find(({ isVoter, isMemberUp }) => isVoter && !isMemberUp);
+  // etcd adds no member while a voter is dead, so of two dead ones, neither can be replaced.
+  if (dead !== undefined && old?.isVoter && !old.isMemberUp)
+    mismatch(
+      `${dead.address} is not responding; start it, or run \`strongroom cluster remove ${dead.address}\``,
+    );
   if (dead !== undefined) mismatch(`${dead.address} is not responding; start or replace it first`);
   // A live voter stays until the new node has copied its data.
   const isHandedOver = old?.isVoter && old.isMemberUp && old.hasStore;

@@ -47,7 +47,7 @@ export interface SupervisorCalls {
 
 export interface NodeCalls {
   changed(file: MemberFile): void;
-  describe(_: null): Promise<{ token: string; problem: string | null }>;
+  describe(_: null): Promise<{ token: string; problem: string; toleratedFailures: number }>;
 }
 
 interface Message {

@@ -28,6 +28,12 @@ interface MachineDeps {
 
 async function prepare(host: Host, program: string, parts: BackupCheckParts): Promise<void> {
   const { command, token } = host.request;
+  if ((command === "init" || command === "recover") && host.settings["replica-priority"] === 0)
+    throw new StrongroomError(
+      "CONFIG_INVALID",
+      `replica-priority is 0, but after \`cluster ${command}\`, only this node can be the leader; ` +
+        "raise it until other machines have joined",
+    );
   const decoded = token === undefined ? null : decodeToken(token);
   host.tls.open(host.context.random);
   if (command === "recover") return recoverMachine(host, program, parts);

@@ -22,7 +22,7 @@ import { MemberList } from "../../storage/log/etcd/members/member-list.ts";
 import type { JoinStep, ListedMember } from "../../storage/log/etcd/members/plan.ts";
 import { EtcdConnections } from "./etcd-connections.ts";
 import { type EtcdFlags, initialCluster } from "./etcd-process.ts";
-import { recoverCommand } from "./hints.ts";
+import { omitSurvivors, recoverCommand } from "./hints.ts";
 import type { Host } from "./host.ts";
 import { withWaitingPorts } from "./waiting-ports.ts";
 
@@ -33,11 +33,13 @@ const quietMs = 6000;
 const progress: Partial<Record<JoinStep["kind"], string>> = {
   add: "this machine has been added, and cannot vote yet",
   "await-store": "copying the data, before the old machine is removed",
+  "await-pair": "this machine will vote once another new machine has caught up",
 };
 
 export function clusterFull(deadLearner: string | undefined): StrongroomError {
-  const advice = `one never finished joining, so run \`strongroom cluster remove ${deadLearner}\``;
-  return new StrongroomError("JOIN_CLUSTER_FULL", deadLearner === undefined ? "" : advice);
+  if (deadLearner === undefined) return new StrongroomError("JOIN_CLUSTER_FULL", "it has five");
+  const advice = `one without a vote is down, so run \`strongroom cluster remove ${deadLearner}\``;
+  return new StrongroomError("JOIN_CLUSTER_FULL", advice);
 }
 
 export class Member {
@@ -84,7 +86,7 @@ export class Member {
     const { host } = this;
     const text =
       `waiting for a majority of the machines ${host.file.voters.join(", ")}; start them, or, if ` +
-      `all others are permanently gone, run ${recoverCommand(host)}`;
+      `all others are permanently gone, run ${recoverCommand(host)}${omitSurvivors(host)}`;
     const listing = this.persist(() => this.listed());
     await withWaitingPorts(host, { text }, abortable(listing, this.signal));
   }

@@ -2,13 +2,14 @@
  * `cluster recover --lost` continues the cluster on one survivor. It first moves the writes that
  * only its etcd member has into the node's store, and then starts a new etcd with a new authority.
  * Hazard: the lost machines would form a quorum of their own, so none of them may be running.
+ * Another survivor has no majority, and stops once it sees the new authority.
  * See docs/operations/recovery.md.
  * @module
  */
 
 import { spawnSync } from "node:child_process";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
-import { portsOf } from "../../cluster/machines/addresses.ts";
+import { othersIn, portsOf } from "../../cluster/machines/addresses.ts";
 import { findMachine } from "../../cluster/machines/machines.ts";
 import { predecessorsAfter } from "../../cluster/machines/successor.ts";
 import { vacancyExchange } from "../../cluster/machines/vacancy.ts";
@@ -24,13 +25,11 @@ import type { Host } from "./host.ts";
 import { inspectData, keksOfData, newAuthority } from "./init.ts";
 import { unknownMachine } from "./join-checks.ts";
 import { MachineRun, retirementOf } from "./run.ts";
+import { memberStatusAt, requireBestSurvivor } from "./survivors.ts";
 
 const warning =
   "the lost machines must be wiped or stay off, because they would accept writes of their own; " +
   "this machine may lack the last acknowledged writes, or have one that was never acknowledged";
-
-const othersIn = ({ voters, learners, address }: MemberFile): string[] =>
-  [...voters, ...learners].filter((one) => one !== address);
 
 /** @throws RECOVERY_NOT_LOST if the machine responds, unless it has neither a member nor data. */
 async function requireGone({ secret, context }: Host, address: string): Promise<void> {
@@ -42,17 +41,18 @@ async function requireGone({ secret, context }: Host, address: string): Promise<
     throw new StrongroomError("RECOVERY_NOT_LOST", `${ports[open]} responds`);
 }
 
-/** @throws MACHINE_UNKNOWN, RECOVERY_NOT_LOST. */
+/** @throws MACHINE_UNKNOWN, RECOVERY_NOT_LOST, RECOVERY_OTHER_SURVIVOR. */
 export async function requireLost(host: Host, lost: string): Promise<void> {
   const { file, own } = host;
   const others = othersIn(file).map((one) => ({ address: one, nodeId: file.nodes[one] ?? "" }));
   const names = lost === "none" ? [] : lost.split(",");
   const named = names.map((name) => findMachine(others, name) ?? unknownMachine(name, others));
-  const omitted = others.find((one) => !named.includes(one));
-  if (omitted !== undefined)
-    throw new StrongroomError("RECOVERY_NOT_LOST", `--lost does not name ${omitted.address}`);
+  const survivors = others.filter((one) => !named.includes(one)).map(({ address }) => address);
+  await requireBestSurvivor(file, survivors, (address) => memberStatusAt(host, address));
   // This machine's address differs from that in the file if it has moved, or is a copy.
-  const asked = [file.address, ...othersIn(file)].filter((one) => one !== own.address);
+  const asked = [file.address, ...othersIn(file)].filter(
+    (one) => one !== own.address && !survivors.includes(one),
+  );
   await Promise.all(asked.map((address) => requireGone(host, address)));
 }
 

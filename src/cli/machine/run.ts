@@ -12,10 +12,10 @@ import { GrpcError } from "../../platform/net/grpc.ts";
 import { certificateAt } from "../../platform/net/port-probe.ts";
 import { keepAliveScheduler, keepAliveTime } from "../../platform/process/scheduler.ts";
 import { Supervisor } from "../../platform/process/supervisor.ts";
-import { startsLog } from "../../replica/api/machine-api.ts";
+import { describeTolerance, isReadReplica, startsLog } from "../../replica/api/machine-api.ts";
 import { atMember, clearAlarms } from "../../storage/log/etcd/client/maintenance.ts";
 import { closeEtcdLogs } from "../../storage/log/etcd/close.ts";
-import { voterCount } from "../../storage/log/etcd/members/plan.ts";
+import { votersMin } from "../../storage/log/etcd/members/plan.ts";
 import { loggableFields } from "../serve/logger.ts";
 import { type EtcdFlags, etcdArguments, panics, quotaBytes, runEtcd } from "./etcd-process.ts";
 import type { Host } from "./host.ts";
@@ -142,10 +142,13 @@ export class MachineRun {
 
   private async tick(): Promise<void> {
     const { host, member, node } = this;
-    const step = host.file.state === "join" ? await member.advance(node.isReady) : "done";
+    const { state, voters, learners, address } = host.file;
+    // A read replica takes the vote of a machine that has been removed.
+    const isNeeded = state === "member" && learners.includes(address) && voters.length < votersMin;
+    const step = state === "join" || isNeeded ? await member.advance(node.isReady) : "done";
     await member.refresh();
     node.shareFile();
-    if (startsLog(host.file) || (step !== "done" && step !== "await-third")) return;
+    if (startsLog(host.file) || (step !== "done" && step !== "await-pair")) return;
     await member.forgetReplaced();
     if (step === "done" && host.file.state === "join") host.update({ state: "member" });
     if (!node.isReady) return;
@@ -158,10 +161,13 @@ export class MachineRun {
     const found = await this.node.running?.link.call("describe", null);
     if (found === undefined) return;
     this.mustConclude = false;
-    const { problem, token } = found;
+    const { problem, toleratedFailures, token } = found;
     context.out(`\nMachine ${file.address} is part of the cluster.`);
-    context.out(problem ? `No failover yet: ${problem}.` : "The cluster can lose any one machine.");
-    if (request.command !== "join" && file.voters.length < voterCount) {
+    if (isReadReplica(file, file.address))
+      context.out("It is a read replica without a vote. With a fifth machine, all five will vote.");
+    const verdict = `The cluster can lose ${describeTolerance(toleratedFailures)}.`;
+    context.out(problem ? `No failover yet: ${problem}.` : verdict);
+    if (request.command !== "join" && file.voters.length < votersMin) {
       context.out("Run this on two other machines, with the same KEKs and backup settings.");
       context.out("Protect the token like a copy of the data.");
       context.out(`\n  strongroom cluster join ${token} --announce HOST\n`);

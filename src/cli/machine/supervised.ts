@@ -19,7 +19,9 @@ import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
 import { keyringGroup } from "../../replica/api/data-directory.ts";
 import {
-  failoverProblem,
+  copiesMinOf,
+  type FaultTolerance,
+  faultToleranceOf,
   type LocalMachine,
   type Machines,
   type MemberFile,
@@ -39,6 +41,10 @@ const pauseMs = 100;
 const otherSupervisor =
   "the program was replaced by a version that cannot work with its running supervisor; no data " +
   "was lost; stop the service on all machines, and then start it with the new version";
+
+function describe({ failoverProblem: problem, toleratedFailures }: FaultTolerance, token: string) {
+  return { problem, toleratedFailures, token };
+}
 
 export class Supervised {
   orders!: NodeOrders;
@@ -122,8 +128,8 @@ export class Supervised {
     // Clients are waiting for the service, so the store is not opened only to be closed again.
     const { address } = this.file;
     await this.link.call("update", { state: "member", nodes: { [address]: keyring.nodeId } });
-    const problem = failoverProblem([{ address, isVoter: true, isMemberUp: true, hasStore: true }]);
-    this.describe = async () => ({ problem, token: tokenOf(keyring, this.file) });
+    const alone = faultToleranceOf([{ address, isVoter: true, isMemberUp: true, hasStore: true }]);
+    this.describe = async () => describe(alone, tokenOf(keyring, this.file));
     await this.ready();
     await this.stop.requested;
     throw new StrongroomError("NODE_STOPPING");
@@ -138,6 +144,10 @@ export class Supervised {
       if (!isSystemError(error)) throw error;
       return undefined;
     }
+  }
+
+  get copiesMin(): number {
+    return copiesMinOf(this.file);
   }
 
   /** `ClusterParts.machine`. */
@@ -166,7 +176,7 @@ export class Supervised {
   async opened(node: StrongroomNode): Promise<void> {
     this.describe = async () => {
       const machines = node.cluster?.machines as Machines;
-      return { problem: failoverProblem(await machines.list()), token: machines.token() };
+      return describe(faultToleranceOf(await machines.list()), machines.token());
     };
     if (!startsLog(this.file)) return;
     try {

@@ -162,7 +162,7 @@ export function addInit(cluster: Command, start: Start): void {
     .summary("start the first machine of a new cluster")
     .description(
       "Starts a node like `serve`, together with its own etcd, and prints the token with which " +
-        "two other machines join. The data directory must be empty, or that of a stopped single " +
+        "the other machines join. The data directory must be empty, or that of a stopped single " +
         "node, whose data is kept. It is safe to repeat. Later starts need only `serve`.",
     );
   addSetupFlags(command, "init --announce 10.0.0.1 --kek file:/etc/strongroom/kek");

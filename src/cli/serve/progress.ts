@@ -44,6 +44,7 @@ export class StartProgress {
   }
 
   waiting(reason: string): void {
+    this.entry = 0;
     this.step = `waiting: ${reason}`;
   }
 

@@ -40,6 +40,9 @@ export const renamed: ReadonlyMap<string, string> = new Map([
   ["tls-ca-cert-file", "tls-ca"],
 ]);
 
+/** Older names of parameters that are also settings of `serve`. */
+const settingAliases: ReadonlySet<string> = new Set(["lua-time-limit", "slave-priority"]);
+
 /** The lines of redis.conf that are neither settings of `serve` nor parameters of CONFIG SET. */
 export const directives: ReadonlySet<string> = new Set([
   "dir",
@@ -154,7 +157,7 @@ export class FileSettings {
     else if (name === "requirepass" || name === digestName) this.takePassword(entry);
     else if (name === "appendfsync") this.takeFsync(entry);
     else {
-      const own = renamed.get(name) ?? (name === "lua-time-limit" ? canonical(name) : name);
+      const own = renamed.get(name) ?? (settingAliases.has(name) ? canonical(name) : name);
       const row = findSetting(own);
       if (row === null || sharedKind(own) !== undefined) this.takeParameter(entry);
       else this.takeSetting(own, row, entry);

@@ -46,3 +46,6 @@ export function endpointsOf(file: MemberFile): string[] {
   const isOwn = (address: string): number => Number(address === file.address);
   return file.voters.toSorted((one, other) => isOwn(other) - isOwn(one)).map(clientUrlOf);
 }
+
+export const othersIn = ({ voters, learners, address }: MemberFile): string[] =>
+  [...voters, ...learners].filter((one) => one !== address);

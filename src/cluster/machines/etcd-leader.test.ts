@@ -4,8 +4,10 @@ import { expect, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
 import { attractEtcdLeader } from "./etcd-leader.ts";
 
-const voter = { id: "1", peerUrl: "", clientUrl: "", isLearner: false, isUp: true };
+const voter = { id: "1", peerUrl: "", clientUrl: "https://a:12", isLearner: false, isUp: true };
 const current = { ...voter, hasCaughtUp: true };
+const remote = { ...current, clientUrl: "https://b:12" };
+const replica = { ...current, isLearner: true };
 const calm = {
   members: async () => [current, current, current],
   move: async () => true,
@@ -34,6 +36,8 @@ async function run(changes: Partial<typeof calm>): Promise<string[]> {
 
 test("etcd's leader: it is fetched by a steady leader, which then pauses", async () => {
   expect(await run({})).toEqual(["30 s", "https://a:12", "600 s"]);
+  for (const more of [[{ ...remote, isLearner: true, hasCaughtUp: false }], [remote, remote]])
+    expect(await run({ members: async () => [current, remote, remote, ...more] })).toHaveLength(3);
   expect(await run({ move: async () => false })).toEqual(["30 s", "https://a:12"]);
   expect((await run({ move: fail })).slice(2)).toEqual(["etcd-leader-not-moved", "600 s"]);
 });
@@ -42,6 +46,7 @@ test.for<[string, Partial<typeof calm>]>([
   ["this machine is slow", { slowness: "its disk" }],
   ["a member lags", { members: async () => [current, current, { ...voter, hasCaughtUp: false }] }],
   ["one joins", { members: async () => [current, current, { ...current, isLearner: true }] }],
+  ["this machine has no vote", { members: async () => [remote, remote, remote, replica] }],
   ["one is missing", { members: async () => [current, current] }],
   ["etcd has no majority", { members: fail }],
   ["a lockout is in progress", { rollover: { trusted: "", chain: "" } }],

@@ -1,7 +1,7 @@
 /**
  * Runs on the group's leader, and brings etcd's leader to the same machine, which saves every write
  * a network round trip. Hazard: etcd refuses writes during a transfer, for up to an election
- * timeout if the transfer fails. It is therefore attempted only in a calm, complete cluster, never
+ * timeout if the transfer fails. It is therefore attempted only while all voters are current, never
  * towards a slow machine, and at most once in ten minutes of a term.
  *
  * See docs/decisions/0663-both-leaders.md.
@@ -12,7 +12,7 @@ import { isStrongroomError } from "../../base/errors.ts";
 import type { Scheduler } from "../../base/ports.ts";
 import { abortable } from "../../base/timeout.ts";
 import type { LocalMachine, SpeedReport } from "../../replica/api/machine-api.ts";
-import { voterCount } from "../../storage/log/etcd/members/plan.ts";
+import { votersMin } from "../../storage/log/etcd/members/plan.ts";
 import { steadyMs } from "../spread-leaders.ts";
 import { clientUrlOf } from "./addresses.ts";
 
@@ -34,8 +34,11 @@ async function isCalm({ machine }: AttractionDeps): Promise<boolean> {
     if (!isStrongroomError(error, "LOG_UNREACHABLE")) throw error;
     return [];
   });
-  const areCurrent = members.every(({ isLearner, hasCaughtUp }) => hasCaughtUp && !isLearner);
-  return members.length === voterCount && areCurrent && machine.file.rollover === undefined;
+  const { address, rollover } = machine.file;
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const votes = voters.some(({ clientUrl }) => clientUrl === clientUrlOf(address));
+  const areCurrent = voters.every(({ hasCaughtUp }) => hasCaughtUp);
+  return votes && voters.length >= votersMin && areCurrent && rollover === undefined;
 }
 
 /** One run of the job. */

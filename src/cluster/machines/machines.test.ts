@@ -163,29 +163,50 @@ test("names: a host with two machines, or an empty name, selects none", () => {
   for (const name of ["a", ""]) expect(findMachine(machines, name)).toBeUndefined();
 });
 
-test("removal: neither a running voter nor the last copy of the data is removed", async () => {
-  const removeSpare = vi.fn();
+/** The member of `m0` is the only one that may be down, and `m9` has no vote. */
+function machinesWith(isFirstUp: boolean, ...stores: boolean[]) {
+  const all = stores.map((hasStore, n) => {
+    const isUp = n > 0 || isFirstUp;
+    return { address: `m${n}:6382`, isVoter: true, isNodeUp: isUp, isMemberUp: isUp, hasStore };
+  });
+  const listed = [9, 0, 1, 2].map((n) => ({
+    peerUrl: `https://m${n}:6385`,
+    isLearner: n === 9,
+    isUp: true,
+  }));
+  const members = { removeSpare: vi.fn(), moveLeader: vi.fn(), examine: async () => listed };
   const node = {
-    cluster: { machine: { members: { removeSpare } } },
+    cluster: { machine: { members } },
     clock: systemClock,
     scheduler: systemScheduler,
   };
-  const machines = NodeMachines.of({ node, cluster: {} } as never) as NodeMachines;
-  const removeFirstOf = (...stores: boolean[]) => {
-    const all = stores.map((hasStore, n) => ({
-      address: `m${n}:6382`,
-      isVoter: true,
-      isNodeUp: true,
-      hasStore,
-    }));
-    vi.spyOn(machines, "list").mockResolvedValue(all as never);
-    return machines.remove("m0");
-  };
-  await expect(removeFirstOf(true, true, true)).rejects.toThrow("MACHINE_IS_VOTER");
-  await expect(removeFirstOf(true, false, false, false)).rejects.toThrow("CLUSTER_LAST_NODE");
+  const cluster = { leader: { peerAddress: "m2:6382" } };
+  const machines = NodeMachines.of({ node, cluster } as never) as NodeMachines;
+  vi.spyOn(machines, "list").mockResolvedValue(all as never);
+  return { machines, ...members };
+}
+
+test.each([
+  ["MACHINE_IS_VOTER", true, [true, true, true]],
+  ["MACHINE_IS_VOTER", true, [true, true, false, false]],
+  ["CLUSTER_LAST_NODE", false, [false, false, false]],
+])("removal: a machine that is needed stays, with %s", async (code, isUp, stores) => {
+  const { machines, removeSpare } = machinesWith(isUp, ...stores);
+  await expect(machines.remove("m0")).rejects.toThrow(code);
   expect(removeSpare).not.toHaveBeenCalled();
-  await removeFirstOf(true, true, false, false);
-  expect(removeSpare).toHaveBeenCalledOnce();
+});
+
+test("removal: a running fourth voter first hands over etcd's leadership", async () => {
+  const { machines, removeSpare, moveLeader } = machinesWith(true, true, true, true, false);
+  await machines.remove("m0");
+  expect(moveLeader).toHaveBeenCalledWith("https://m2:6384", "https://m0:6384");
+  expect(removeSpare).toHaveBeenCalledAfter(moveLeader);
+});
+
+test("etcd's leader: it moves to a voter instead of a read replica", async () => {
+  const { machines, moveLeader } = machinesWith(true);
+  await machines.moveEtcdLeader("m0:6382", "m9:6382");
+  expect(moveLeader).toHaveBeenCalledWith("https://m1:6384", "https://m0:6384");
 });
 
 test("lockout: a member list without this machine is not believed", async () => {

@@ -19,6 +19,7 @@ import type {
   MemberFile,
   RolloverProgress,
 } from "../../replica/api/machine-api.ts";
+import { faultToleranceOf } from "../../replica/api/machine-api.ts";
 import { definePeerCall } from "../../replica/api/peer-call.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { statusCall } from "../../replica/status.ts";
@@ -26,9 +27,9 @@ import {
   type ClusterLog,
   liveOthers,
   type Member,
+  mayLead,
   type StorageReport,
 } from "../../storage/log/cluster-log.ts";
-import { voterCount } from "../../storage/log/etcd/members/plan.ts";
 import { inTime } from "../doctor/examination.ts";
 import { addressOf, clientUrlOf } from "./addresses.ts";
 import { type RespondingNode, reportMachines } from "./report.ts";
@@ -99,6 +100,10 @@ export class NodeMachines implements Machines {
     return local === undefined ? null : new NodeMachines(replica, local);
   }
 
+  get learners(): readonly string[] {
+    return this.local.file.learners;
+  }
+
   private get running() {
     return [this.log.self, ...liveOthers(this.log)];
   }
@@ -128,9 +133,8 @@ export class NodeMachines implements Machines {
     ]);
     return members.map((member) => {
       const address = addressOf(member);
-      const report = answers.find(
-        (one) => one.report && one.member.peerAddress === address,
-      )?.report;
+      const answer = answers.find((one) => one.report && one.member.peerAddress === address);
+      const report = answer?.report;
       // A node that waits although the log is open may have another history.
       const isOfLog = this.log.isLost || report?.follows === true || Boolean(report?.haltReason);
       return {
@@ -141,6 +145,7 @@ export class NodeMachines implements Machines {
         isMemberUp: member.isUp,
         isNodeUp: report !== undefined,
         hasStore: isOfLog && (report?.position.index ?? 0) >= indexMin,
+        neverLeads: answer !== undefined && !mayLead(answer.member),
       };
     });
   }
@@ -174,7 +179,8 @@ export class NodeMachines implements Machines {
       // A full log cuts all nodes off, and is reported as such.
       const isCutOff = Boolean(cluster?.cutOff) && !this.log.space.isFull;
       const isWell = state === "serving" && !writesRefused && !cluster?.incapable && !isCutOff;
-      return [{ address: member.peerAddress, nodeId, isReady: isWell && appliedIndex >= indexMin }];
+      const isReady = isWell && appliedIndex >= indexMin;
+      return [{ address: member.peerAddress, nodeId, isReady, neverLeads: !mayLead(member) }];
     };
     const asked = Promise.all(members.map(ask));
     const [examined, nodes, isHidden] = await Promise.all([storage, asked, this.isUnreachable()]);
@@ -188,7 +194,13 @@ export class NodeMachines implements Machines {
   }
 
   async moveEtcdLeader(from: string, to: string): Promise<void> {
-    const move = () => this.local.members.moveLeader(clientUrlOf(to), clientUrlOf(from));
+    const { members } = this.local;
+    const move = async (): Promise<void> => {
+      const fit = (await members.examine()).filter((one) => !one.isLearner && one.isUp);
+      const others = fit.map(addressOf).filter((address) => address !== from);
+      const target = others.includes(to) ? to : (others.at(0) ?? to);
+      await members.moveLeader(clientUrlOf(target), clientUrlOf(from));
+    };
     await retry(this.replica.node, moveRetries, move);
   }
 
@@ -216,12 +228,16 @@ export class NodeMachines implements Machines {
     const found = findMachine(machines, name);
     if (found === undefined) return undefined;
     // Beside a running node, the member may only be restarting.
-    if (
-      found.isVoter &&
-      found.isNodeUp &&
-      machines.filter((one) => one.isVoter).length <= voterCount
-    )
-      throw new StrongroomError("MACHINE_IS_VOTER", found.address);
+    if (found.isVoter && (found.isNodeUp || found.isMemberUp)) {
+      const { failoverProblem } = faultToleranceOf(machines.filter((one) => one !== found));
+      if (failoverProblem !== "")
+        throw new StrongroomError(
+          "MACHINE_IS_VOTER",
+          `without ${found.address}, ${failoverProblem}`,
+        );
+      // Otherwise, writes would wait for an election.
+      await this.moveEtcdLeader(found.address, (this.log.leader ?? this.log.self).peerAddress);
+    }
     requireOtherStore(machines, found);
     const remove = () => this.local.members.removeSpare(found.memberId);
     await retry(this.replica.node, removalRetries, remove);

@@ -4,10 +4,12 @@
  * @module
  */
 import {
-  failoverProblem,
+  faultToleranceOf,
+  isReadReplica,
   type MachineCondition,
   type MachineReport,
   type MemberFile,
+  noTolerance,
 } from "../../replica/api/machine-api.ts";
 import type { StorageReport } from "../../storage/log/cluster-log.ts";
 import { clientUrlOf } from "./addresses.ts";
@@ -16,8 +18,9 @@ import { clientUrlOf } from "./addresses.ts";
 export interface RespondingNode {
   readonly address: string;
   readonly nodeId: string;
-  /** True if it could take over as the leader. */
+  /** True if it could take over as the leader, apart from its priority. */
   readonly isReady: boolean;
+  readonly neverLeads?: boolean;
 }
 
 interface Observed {
@@ -29,9 +32,12 @@ interface Observed {
   readonly node: RespondingNode | undefined;
 }
 
-function conditionOf({ isVoter, responds, votes, node }: Observed): MachineCondition {
+function conditionOf(
+  { isVoter, responds, votes, node }: Observed,
+  isReplica: boolean,
+): MachineCondition {
   if (!responds) return "down";
-  if (!isVoter) return "joining";
+  if (!isVoter) return isReplica && node?.isReady ? "read replica" : "joining";
   if (!votes) return "not voting";
   if (node === undefined) return "node down";
   return node.isReady ? "up" : "node not ready";
@@ -56,19 +62,22 @@ export function reportMachines(
     const votes = member?.failure === "";
     const responds = votes || node !== undefined || (member?.fileBytes ?? 0) > 0;
     const isMemberUp = isVoter ? votes : responds;
-    return { address, node, isVoter, votes, responds, isMemberUp, hasStore: !!node?.isReady };
+    const ofNode = { hasStore: !!node?.isReady, neverLeads: !!node?.neverLeads };
+    return { address, node, isVoter, votes, responds, isMemberUp, ...ofNode };
   });
   const machines = all.map((one) => ({
     address: one.address,
     nodeId: one.node?.nodeId ?? known[one.address] ?? "",
     isVoter: one.isVoter,
-    condition: conditionOf(one),
+    condition: conditionOf(one, isReadReplica({ voters, learners }, one.address)),
   }));
   const hasMajority = all.some(({ votes }) => votes);
   const ofLog = alarms.length > 0 ? "its log is refusing writes" : "";
   // Unlike a node that is down, such a node can win an election, and then serves no other node.
   const hidden = all.find((one) => one.isVoter && !one.node && running.includes(one.address));
   const ofNode = hidden && `the node at ${hidden.address} is running, but cannot be reached`;
-  const problem = hasMajority ? (failoverProblem(all) ?? ofNode ?? ofLog) : "it has no majority";
-  return { machines, hasMajority, failoverProblem: problem, isReplacingAuthority: !!rollover };
+  const counted = faultToleranceOf(all);
+  const problem = hasMajority ? counted.failoverProblem || ofNode || ofLog : "it has no majority";
+  const tolerance = problem === "" ? counted : noTolerance(problem);
+  return { machines, hasMajority, ...tolerance, isReplacingAuthority: !!rollover };
 }

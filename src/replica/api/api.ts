@@ -138,6 +138,8 @@ export interface ClusterStatus {
   readonly heldKeys: readonly number[];
   /** The reason why the node could not encrypt its data, or null if there was no problem. */
   readonly incapable: string | null;
+  /** Set if the node has `replica-priority 0`. */
+  readonly neverLeads?: true;
   /** What etcd has left from before a migration to encryption: live entries, or only old files. */
   readonly plaintextInEtcd?: "entries" | "files";
   /** Progress of an outgoing slot migration: the fraction of keys scanned, from 0 to 1. */

@@ -42,6 +42,8 @@ export async function transferLeadership(
     const { state, cluster, writesRefused } = await view.statusOf(successor);
     if (state !== "serving")
       throw new StrongroomError("CLUSTER_NO_SUCCESSOR", `node ${nodeId} is ${state}`);
+    if (cluster?.neverLeads && cluster.role !== "leader")
+      throw new StrongroomError("CLUSTER_NO_SUCCESSOR", `node ${nodeId} has replica-priority 0`);
     const timesLed = cluster?.timesLed ?? 0;
     timesLedBefore ??= timesLed;
     if (cluster?.role === "leader") return true;

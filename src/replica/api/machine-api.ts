@@ -5,7 +5,7 @@
  */
 import type { Kek } from "../../control/deks.ts";
 import type { MemberList } from "../../storage/log/etcd/members/member-list.ts";
-import { voterCount } from "../../storage/log/etcd/members/plan.ts";
+import { machinesMax, majorityOf, votersMin } from "../../storage/log/etcd/members/plan.ts";
 
 /**
  * `init` and `join` are those commands in progress, and `salvage` and `renew` are the halves of
@@ -77,6 +77,16 @@ export interface RolloverProgress {
 export const startsLog = (file: MemberFile | undefined): boolean =>
   file?.state === "init" || file?.state === "salvage" || file?.state === "renew";
 
+/** True for the fourth machine of four, which has no vote. */
+export const isReadReplica = (
+  { voters, learners }: Pick<MemberFile, "voters" | "learners">,
+  address: string,
+): boolean => voters.length === votersMin && learners.length === 1 && learners[0] === address;
+
+/** The lower limit of `copies`. Five voters may lose two machines, so a third needs the data. */
+export const copiesMinOf = ({ voters }: Pick<MemberFile, "voters">): number =>
+  voters.length >= machinesMax ? majorityOf(machinesMax) : 1;
+
 /** What a node gets from its supervisor. */
 export interface LocalMachine {
   readonly file: MemberFile;
@@ -105,25 +115,33 @@ export interface MachineStatus {
   readonly isNodeUp: boolean;
   /** True if the node responds, and has all data that is no longer in the log. */
   readonly hasStore: boolean;
+  /** True if its node has `replica-priority 0`. */
+  readonly neverLeads?: boolean;
 }
 
 /** docs/operations/machines.md explains each one. */
 export type MachineCondition =
   | "up"
+  | "read replica"
   | "joining"
   | "node not ready"
   | "node down"
   | "not voting"
   | "down";
 
+export interface FaultTolerance {
+  /** How many machines may fail now, whichever they are. */
+  readonly toleratedFailures: number;
+  /** Why that number is 0, and otherwise empty. */
+  readonly failoverProblem: string;
+}
+
 /** The machines as one node sees them at present. */
-export interface MachineReport {
+export interface MachineReport extends FaultTolerance {
   readonly machines: readonly (Pick<MachineStatus, "address" | "nodeId" | "isVoter"> & {
     readonly condition: MachineCondition;
   })[];
   readonly hasMajority: boolean;
-  /** Empty if the cluster can lose any one machine. */
-  readonly failoverProblem: string;
   /** True while a lockout is replacing etcd's authority, and after it was interrupted. */
   readonly isReplacingAuthority: boolean;
 }
@@ -144,10 +162,13 @@ export interface SpeedReport {
 }
 
 export interface Machines {
+  /** The addresses of the machines without a vote. */
+  readonly learners: readonly string[];
   /** Contacts every member and node. @throws LOG_UNREACHABLE without a quorum. */
   list(): Promise<MachineStatus[]>;
   /**
-   * Makes the etcd member at address `to` the leader, if the one at `from` is.
+   * Makes the etcd member at address `to` the leader, if the one at `from` is. If `to` has no vote,
+   * another machine is chosen.
    * @throws LOG_UNREACHABLE.
    */
   moveEtcdLeader(from: string, to: string): Promise<void>;
@@ -160,15 +181,34 @@ export interface Machines {
   replaceAuthority(serialMin: number): Promise<RolloverProgress>;
 }
 
-/** The reason why the cluster would not survive the loss of a machine, or null if it would. */
-export function failoverProblem(
-  machines: readonly Pick<MachineStatus, "address" | "isVoter" | "isMemberUp" | "hasStore">[],
-): string | null {
-  if (machines.length < voterCount) return `it has ${machines.length} of ${voterCount} machines`;
+export const noTolerance = (failoverProblem: string): FaultTolerance => ({
+  toleratedFailures: 0,
+  failoverProblem,
+});
+
+/** The survivors need a majority of the votes, and a node with all data that may lead. */
+export function faultToleranceOf(
+  machines: readonly Omit<MachineStatus, "memberId" | "nodeId" | "isNodeUp">[],
+): FaultTolerance {
+  if (machines.length < votersMin)
+    return noTolerance(`it has ${machines.length} of ${votersMin} machines`);
   const voters = machines.filter(({ isVoter }) => isVoter);
-  const down = (voters.length < voterCount ? machines : voters).find((one) => !one.isMemberUp);
-  if (down !== undefined) return `machine ${down.address} is not responding`;
-  if (voters.length < voterCount) return "the new machines are still catching up";
-  const stores = machines.filter(({ hasStore }) => hasStore).length;
-  return stores < 2 ? "fewer than two working nodes have all data" : null;
+  const spareVotes = voters.filter((one) => one.isMemberUp).length - majorityOf(voters.length);
+  if (spareVotes < 1) {
+    const needed = voters.length < votersMin ? machines : voters;
+    const down = needed.filter((one) => !one.isMemberUp).map(({ address }) => address);
+    if (down.length === 0) return noTolerance("the new machines are still catching up");
+    const subject = down.length === 1 ? `machine ${down[0]} is` : `machines ${down.join(", ")} are`;
+    return noTolerance(`${subject} not responding`);
+  }
+  const stores = machines.filter(({ hasStore }) => hasStore);
+  if (stores.length < 2) return noTolerance("fewer than two working nodes have all data");
+  const candidates = stores.filter(({ neverLeads }) => !neverLeads).length;
+  if (candidates < 2)
+    return noTolerance("fewer than two working nodes have a replica-priority above 0");
+  return { toleratedFailures: Math.min(spareVotes, candidates - 1), failoverProblem: "" };
 }
+
+/** Completes the sentence "the cluster can lose". */
+export const describeTolerance = (failures: number): string =>
+  failures > 1 ? "any two machines" : "any one machine";

@@ -129,6 +129,7 @@ export async function clusterMembers(
       clientAddress,
       peerAddress,
       alive,
+      neverLeads: found.member.priority === 0,
       ...found.shown,
       leads: status?.cluster
         ? status.cluster.role === "leader"

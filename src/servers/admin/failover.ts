@@ -17,7 +17,7 @@ import {
 } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import { electionWait, resignationsMax, transferLeadership } from "../../replica/api/handover.ts";
 import type { ClusterMembership } from "../../replica/api/peer-api.ts";
-import { liveOthers, type Member } from "../../storage/log/cluster-log.ts";
+import { liveOthers, type Member, mayLead, priorityOf } from "../../storage/log/cluster-log.ts";
 import type { OtherGroups } from "./groups.ts";
 
 /** A node may have a stale view of the leader. */
@@ -54,17 +54,19 @@ async function resignToAny(cluster: ClusterMembership): Promise<string> {
   throw new StrongroomError("CLUSTER_NO_SUCCESSOR");
 }
 
-/** Another node that could lead, preferably on a machine that is not slow. */
+/** Another node that could lead, preferably on a machine that votes and is not slow. */
 async function chooseSuccessor(cluster: ClusterMembership): Promise<Member> {
-  let slow: Member | undefined;
-  for (const member of liveOthers(cluster)) {
+  const learners = cluster.machines?.learners ?? [];
+  let fallback: Member | undefined;
+  for (const member of liveOthers(cluster).sort((a, b) => priorityOf(a) - priorityOf(b))) {
     const status = await inTime(() => cluster.statusOf(member), keepAliveTime.scheduler, askMsMax);
     if (status instanceof Error || !acceptsWrites(status)) continue;
-    if (!status.cluster?.speed?.slowness) return member;
-    slow ??= member;
+    const votes = !learners.includes(member.peerAddress);
+    if (votes && !status.cluster?.speed?.slowness) return member;
+    fallback ??= member;
   }
-  if (slow === undefined) throw new StrongroomError("CLUSTER_NO_SUCCESSOR");
-  return slow;
+  if (fallback === undefined) throw new StrongroomError("CLUSTER_NO_SUCCESSOR");
+  return fallback;
 }
 
 /**
@@ -100,7 +102,7 @@ export async function failOver(
   if (request.awayFrom !== "") return moveAway(cluster, request.awayFrom);
   const successor = cluster.members
     .filter((one) => one.alive && one.waits !== true)
-    .find((one) => (nodeId === "" ? one.nodeId !== own : one.nodeId === nodeId));
+    .find((one) => (nodeId === "" ? one.nodeId !== own && mayLead(one) : one.nodeId === nodeId));
   if (successor === undefined) throw new StrongroomError("CLUSTER_NO_SUCCESSOR");
   if (nodeId === "") return resignToAny(cluster);
   await transferLeadership(keepAliveTime, cluster, successor);

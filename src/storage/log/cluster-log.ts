@@ -22,6 +22,8 @@ export interface Member {
   readonly tlsPort?: number | undefined;
   /** The sentinel port, on the same host. Absent if the node has none. */
   readonly sentinelPort?: number | undefined;
+  /** Its `replica-priority`. See `priorityOf`. */
+  readonly priority?: number | undefined;
   /** The member's store is durable up to this entry. */
   readonly synced: LogIndex;
   /** False once the member has been silent for too long, after which other nodes may replace it. */
@@ -217,6 +219,15 @@ export function liveOthers({ members, self }: Pick<ClusterLog, "members" | "self
   );
 }
 
+/** Elections prefer a lower priority, except for 0. An older version states none. */
+export const priorityOf = ({ priority }: Pick<Member, "priority">): number => priority ?? 100;
+
+export const mayLead = (member: Pick<Member, "priority">): boolean => priorityOf(member) !== 0;
+
+/** False if no election can have a winner. */
+export const hasCandidate = (log: Pick<ClusterLog, "members" | "self">): boolean =>
+  mayLead(log.self) || liveOthers(log).some(mayLead);
+
 /** The leader, if it is alive and is not this node; otherwise an empty list. */
 export function otherLeader(log: Pick<ClusterLog, "members" | "self" | "leader">): Member[] {
   return liveOthers(log).filter(({ incarnation }) => incarnation === log.leader?.incarnation);
@@ -236,6 +247,8 @@ export interface LocalMember {
   readonly clientAddress: string;
   readonly tlsPort?: number | undefined;
   readonly sentinelPort?: number | undefined;
+  /** It may change, so the log reads it for every renewal and election. */
+  readonly priority?: number | undefined;
 }
 
 export interface LivenessMac {

@@ -7,6 +7,13 @@ import type { Operator } from "../operator.ts";
 import { restore } from "./backup.ts";
 import { moveBackup, runRecoveryDrill, runStagingClone } from "./copies.ts";
 import { changePassword, renewCertificates } from "./credentials.ts";
+import {
+  addReadReplica,
+  growToFive,
+  loseThreeMachines,
+  loseTwoMachines,
+  shrinkToThree,
+} from "./five-machines.ts";
 import { addGroup, balance, shrink, shrinkAndDetach } from "./groups.ts";
 import {
   changeAllKeks,
@@ -72,6 +79,11 @@ const withOwnEtcd: Procedures = {
   "empty-data-dir": emptyDataDirectory,
   "lose-majority": loseMajority,
   "lose-own-etcd": loseOwnEtcd,
+  "add-read-replica": addReadReplica,
+  "grow-to-five": growToFive,
+  "shrink-to-three": shrinkToThree,
+  "lose-two-of-five": loseTwoMachines,
+  "lose-three-of-five": loseThreeMachines,
   "steal-machine": stealMachine,
   "change-all-keks": changeAllKeks,
 };

@@ -170,7 +170,10 @@ export async function stealMachine(operator: Operator): Promise<void> {
   const leaked = await Promise.all(cluster.keks.map(idOf));
   const thief = await Thief.of(fileOf(stolen), cluster.keks[0]);
   await cluster.destroy([stolen]);
-  const others = cluster.nodes.map((node) => fileOf(node).address);
+  const others = cluster.nodes
+    .map(fileOf)
+    .filter(({ voters, address }) => voters.includes(address))
+    .map(({ address }) => address);
   await operator.change(`cluster remove ${stolen.id}`, { alreadyDone: /CLUSTER_NODE_UNKNOWN/ });
   await changeKek(operator);
   await changeKek(operator);

@@ -15,7 +15,7 @@ const remove = (path: string): void => rmSync(path, { recursive: true });
 export const fileOf = (node: Node): MemberFile =>
   JSON.parse(readFileSync(join(etcdDirOf(node), "member.json"), "utf8")).file;
 
-async function setUp(operator: Operator, at: Node, line: string): Promise<void> {
+export async function setUp(operator: Operator, at: Node, line: string): Promise<void> {
   // A busy machine can seem to be down.
   const expected = { at, offline: true, lastsMs: 6000, notYet: /is not responding; start/ };
   await operator.change(`cluster ${line} --setup-only --data-dir ${at.dataDir}`, expected);
@@ -29,7 +29,7 @@ export async function joinMachine(operator: Operator, node: Node, old?: Node): P
 }
 
 /** Lets the stopped machines join, and as many new ones as are missing. */
-async function grow(operator: Operator): Promise<void> {
+export async function grow(operator: Operator): Promise<void> {
   const { cluster } = operator;
   await requireAlarm(cluster, await operator.pick(), /it has 1 of 3 machines/);
   cluster.addMissing(0);
@@ -42,12 +42,14 @@ export async function initCluster(operator: Operator, at: Node): Promise<void> {
   await grow(operator);
 }
 
-/** Kills a machine, unless one is down already, because the cluster cannot lose two. */
+/** Kills a machine, unless one is down already, because three machines cannot lose two. */
 export async function failOne(operator: Operator): Promise<Node> {
   const { cluster } = operator;
   const node = cluster.stopped[0] ?? (await operator.pick());
+  const { voters, address } = fileOf(node);
+  const advice = voters.includes(address) ? "--replace" : "cluster remove";
   await cluster.kill([node]);
-  await requireAlarm(cluster, await operator.pick(), new RegExp(`--replace ${node.host}:`));
+  await requireAlarm(cluster, await operator.pick(), new RegExp(`${advice} ${node.host}:`));
   return node;
 }
 
@@ -102,7 +104,8 @@ export async function loseMajority(operator: Operator): Promise<void> {
   const { cluster, writer } = operator;
   await failOne(operator);
   await writer.check();
-  const survivor = await operator.pick();
+  // Of more than two running machines, only the leader's is sure to have them.
+  const survivor = await (cluster.nodes.length > 3 ? cluster.leaderOf(0) : operator.pick());
   const lost = cluster.nodes.filter((node) => node !== survivor);
   await cluster.destroy(lost);
   await requireAlarm(cluster, survivor, /CRITICAL .*recover --lost/);

@@ -39,9 +39,12 @@ function examine({ alarms = [], usedBytes = 1, ...changes }: Situation) {
   };
 }
 
+const only = (hosts: string) => ({ voters: "abcde", voting: hosts, nodes: hosts });
+const five = only("abcde");
+
 test.each<[string, Situation, boolean, RegExp]>([
   ["all are up", {}, true, /^$/],
-  ["a replacement is joining", { learners: "d", nodes: "abcd" }, true, /^$/],
+  ["there is a read replica", { learners: "d", nodes: "abcd" }, true, /^$/],
   ["only two exist", { voters: "a", learners: "b" }, false, /2 of 3 machines: add machines/],
   ["a learner is dead", { learners: "d" }, true, /cluster remove d:6382/],
   ["a voter is dead", { voting: "ab", nodes: "ab" }, false, /is down.*--replace c:6382/],
@@ -50,6 +53,11 @@ test.each<[string, Situation, boolean, RegExp]>([
   ["one node is down and one halted", { nodes: "ab", unready: "b" }, false, /fewer than two/],
   ["two are dead", { voting: "", nodes: "a" }, false, /recover --lost b:6382,c:6382 --yes` /],
   ["two respond without a majority", { voting: "", nodes: "ab" }, false, /ports between them$/],
+  ["five are up", five, true, /^$/],
+  ["one of five is dead", only("abcd"), true, /^machine e:6382 is down.*--replace e:6382/],
+  ["two of five are dead", only("abc"), false, /d:6382, e:6382 are not.*remove d.*remove e/s],
+  ["three of five are dead", { ...only("ab"), voting: "" }, false, /--lost c:6382,d:6382,e:6382 /],
+  ["three of five respond without a majority", { ...only("abc"), voting: "" }, false, /them$/],
   ["the log is growing", { usedBytes: 45 }, true, /size at which writes stop/],
   ["the log is full", { alarms: [{ member: "a-6382", kind: "NOSPACE" }] }, false, /is full/],
   ["a log is corrupted", { alarms: [{ member: "b-6382", kind: "CORRUPT" }] }, false, /b:6382 has/],
@@ -97,6 +105,11 @@ test.each([
   ["abc", ""],
   ["abc", "d"],
   ["abcd", ""],
+  ["abc", "de"],
+  ["abcd", "e"],
+  ["abcde", ""],
+  ["abcde", "f"],
+  ["abcdef", ""],
 ])("machines: with voters %s and learners '%s', no advice is refused", async (voters, learners) => {
   let followed = 0;
   for (const others of subsetsOf(voters.slice(1)))

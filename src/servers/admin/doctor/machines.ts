@@ -3,8 +3,8 @@
  * neither etcd's tools nor its settings.
  * @module
  */
-import type { MachineCondition } from "../../../replica/api/machine-api.ts";
-import { voterCount } from "../../../storage/log/etcd/members/plan.ts";
+import { describeTolerance, type MachineCondition } from "../../../replica/api/machine-api.ts";
+import { hasRoom, majorityOf, votersMin } from "../../../storage/log/etcd/members/plan.ts";
 import type { EtcdReport, MachineReport } from "../client.ts";
 import type { Problem } from "./problem.ts";
 
@@ -13,19 +13,27 @@ type Machine = MachineReport["machines"][number];
 const replace = (address: string): string =>
   `run \`strongroom cluster join TOKEN --announce HOST --replace ${address}\` on a new machine`;
 
-/** Says whether the cluster would survive the loss of a machine. */
-export function failoverVerdict({ failoverProblem }: MachineReport): string {
-  if (failoverProblem === "") return "the cluster can lose any one machine";
+/** Says how many machines the cluster can lose. */
+export function failoverVerdict({ failoverProblem, toleratedFailures }: MachineReport): string {
+  if (failoverProblem === "") return `the cluster can lose ${describeTolerance(toleratedFailures)}`;
   return `the cluster cannot afford to lose a machine, because ${failoverProblem}`;
 }
 
 function problemOf({ address, isVoter, condition }: Machine, all: readonly Machine[]): Problem[] {
   const first = condition === "down" ? "" : "stop it, and ";
   const remove = `${first}run \`strongroom cluster remove ${address}\``;
-  // A fourth machine has already taken the place that a replacement would need.
-  const ifGone = isVoter && all.length <= voterCount ? replace(address) : remove;
+  const others = all
+    .filter((one) => one.address !== address)
+    .map((one) => ({
+      isLearner: !one.isVoter,
+      isUp: !["down", "not voting"].includes(one.condition),
+    }));
+  // No machine can join while another voter is dead.
+  const mayJoin = hasRoom(others) && others.every(({ isLearner, isUp }) => isLearner || isUp);
+  const ifGone = isVoter && mayJoin ? replace(address) : remove;
   const texts: Record<MachineCondition, [what: string, todo: string] | null> = {
     up: null,
+    "read replica": null,
     joining: null,
     down: [
       "is down or cut off",
@@ -46,8 +54,11 @@ function problemOf({ address, isVoter, condition }: Machine, all: readonly Machi
 function lostMajority(machines: readonly Machine[]): Problem {
   const down = machines.filter(({ condition }) => condition === "down").map((one) => one.address);
   const what = "the cluster has no majority, or this machine is cut off from it";
-  // A recovery refuses to run while any other machine responds.
-  if (down.length === 0 || down.length < machines.length - 1)
+  const voters = machines.filter(({ isVoter }) => isVoter);
+  const left = voters.filter(({ address }) => !down.includes(address));
+  // A recovery refuses to run beside other machines with which this one could form a majority.
+  const couldVote = down.length < machines.length - 1 && left.length >= majorityOf(voters.length);
+  if (down.length === 0 || couldVote)
     return { what, todo: "start all machines, read their logs, and check the ports between them" };
   return {
     what: `${what} (no response from ${down.join(", ")})`,
@@ -60,13 +71,13 @@ function lostMajority(machines: readonly Machine[]): Problem {
 /** @param isAlmostFull - True if writes will soon stop for lack of space in etcd. */
 export function machineProblems(
   report: MachineReport,
-  { alarms }: Pick<EtcdReport, "alarms">,
+  { alarms, copies }: Pick<EtcdReport, "alarms" | "copies">,
   isAlmostFull: boolean,
 ): Problem[] {
   const { machines, hasMajority, failoverProblem } = report;
   if (!hasMajority) return [lostMajority(machines)];
   const todo =
-    machines.length < voterCount
+    machines.length < votersMin
       ? "add machines with `strongroom cluster join` and the output of `strongroom cluster token`"
       : "do not stop or restart a working machine until this is resolved";
   const found: Problem[] = failoverProblem === "" ? [] : [{ what: failoverVerdict(report), todo }];
@@ -76,7 +87,7 @@ export function machineProblems(
       what: "a lockout has not finished, so a stolen machine may still reach the cluster's log",
       todo: "unless it is running, repeat `strongroom keys lockout --leaked KEK`",
     });
-  const freeing = "keep at least two nodes running and check their disks, so that they can trim it";
+  const freeing = `keep at least ${copies} nodes running and check their disks, so that they can trim it`;
   if (alarms.some(({ kind }) => kind === "NOSPACE"))
     found.push({ what: "the cluster's log is full, so all writes are refused", todo: freeing });
   else if (isAlmostFull)
@@ -91,7 +102,7 @@ export function machineProblems(
       what: `machine ${owner?.address ?? member} has a corrupted copy of the log`,
       todo:
         "stop all machines, and run `strongroom cluster recover --lost OTHERS --yes` on another " +
-        "one, with the addresses of the other two (docs/operations/recovery.md)",
+        "one, with the addresses of all others (docs/operations/recovery.md)",
     });
   }
   return found;

@@ -84,6 +84,16 @@ function lacksLeader(members: readonly ClusterMember[]): boolean {
   );
 }
 
+const raisePriority = "start another node, or restart one with a higher replica-priority";
+
+/** @param todo - The advice if the priorities are not the cause. */
+function missingLeader(members: readonly ClusterMember[], todo: string): Problem {
+  const running = members.filter(({ alive }) => alive);
+  if (running.length === 0 || running.some(({ neverLeads }) => !neverLeads))
+    return { what: noLeader, todo };
+  return { what: noLeader, todo: `all running nodes have replica-priority 0, so ${raisePriority}` };
+}
+
 /** Omits what `machineProblems` reports: missing nodes, and the effects of a lost majority. */
 function problemsOnMachines(members: readonly ClusterMember[], report: MachineReport): Problem[] {
   const isCovered = ({ nodeId, state }: ClusterMember): boolean =>
@@ -92,7 +102,7 @@ function problemsOnMachines(members: readonly ClusterMember[], report: MachineRe
       : state === "serving" && !report.hasMajority;
   const found = members.flatMap((one) => (isCovered(one) ? [] : (problemOf(one, members) ?? [])));
   if (report.hasMajority && lacksLeader(members))
-    found.unshift({ what: noLeader, todo: "if this persists, read the logs" });
+    found.unshift(missingLeader(members, "if this persists, read the logs"));
   return found;
 }
 
@@ -104,15 +114,20 @@ export function problemsOfGroup(
   if (machines !== undefined) return problemsOnMachines(members, machines);
   const found = members.flatMap((member) => problemOf(member, members) ?? []);
   if (lacksLeader(members))
-    found.unshift({
-      what: noLeader,
-      todo: "check that a majority of etcd members are running and responding",
-    });
+    found.unshift(
+      missingLeader(members, "check that a majority of etcd members are running and responding"),
+    );
   const running = members.filter(({ alive, state }) => alive || state === "serving");
   if (running.length === 1 && (copies > 1 || members.length > 1))
     found.push({
       what: "only one node is running",
       todo: "if it fails, the service is down. Start another one",
+    });
+  const followers = running.filter(({ leads }) => !leads);
+  if (!lacksLeader(members) && followers.length > 0 && followers.every((one) => one.neverLeads))
+    found.push({
+      what: "no node can replace the leader, because all running followers have replica-priority 0",
+      todo: raisePriority,
     });
   return found;
 }

@@ -35,11 +35,16 @@ export const clusterFamilies: readonly Family[] = [
     ({ machines }) => (machines ? [sample({}, Number(machines.failoverProblem === ""))] : []),
   ),
   gauge(
+    "strongroom_cluster_tolerated_failures",
+    "Number of machines that the cluster can lose right now; absent with an external etcd",
+    ({ machines }) => (machines ? [sample({}, machines.toleratedFailures)] : []),
+  ),
+  gauge(
     "strongroom_cluster_machine_up",
-    "1 if the machine votes and its node could take over; absent with an external etcd",
+    "1 if the machine is a working voter or read replica; absent with an external etcd",
     ({ machines }) =>
       (machines?.machines ?? []).map(({ address, condition }) =>
-        sample({ machine: address }, Number(condition === "up")),
+        sample({ machine: address }, Number(condition === "up" || condition === "read replica")),
       ),
   ),
   member("leads", "1 on the node that executes the writes", ({ leads }) => Number(leads)),

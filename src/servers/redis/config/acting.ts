@@ -3,6 +3,7 @@
  * @module
  */
 import { defaultPolicy } from "../../../state/keyspace/resident/access.ts";
+import { liveOthers, mayLead } from "../../../storage/log/cluster-log.ts";
 import type { ServerContext } from "../context.ts";
 import { type ServerOptions, storedPasswords } from "./options.ts";
 import type { effective } from "./parameters.ts";
@@ -20,6 +21,9 @@ const tooManyClients =
 
 const noClientCertificates =
   "it needs tls-port, tls-ca-cert-file, and tls-auth-clients yes or optional";
+
+const lastCandidate =
+  "no other running node may become the leader. Start one, or raise its replica-priority first";
 
 function done(act: (text: string) => void): Act {
   return (text) => {
@@ -145,6 +149,16 @@ function ofData(server: ServerContext): Acting[] {
   ];
 }
 
+function ofElections(server: ServerContext): Acting[] {
+  const name = "replica-priority";
+  const priority: Act = (text) => {
+    const view = server.cluster?.view;
+    const isLast = view !== undefined && mayLead(view.self) && !liveOthers(view).some(mayLead);
+    return text === "0" && isLast ? lastCandidate : server.engine.settings.set(name, text);
+  };
+  return [[name, server.engine.settings.get(name) ?? "100", priority]];
+}
+
 /** `redis-replica.ts` reads these whenever it needs them. */
 const ofRedisReplicas: readonly Acting[] = [
   ["repl-backlog-size", "1048576"],
@@ -160,6 +174,7 @@ export function acting(server: ServerContext, options: ServerOptions): Acting[] 
     ...ofUsers(server),
     ...ofLatency(server),
     ...ofData(server),
+    ...ofElections(server),
     ...ofRedisReplicas,
   ];
 }

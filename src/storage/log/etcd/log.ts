@@ -18,6 +18,7 @@ import {
   type LocalMember,
   liveOthers,
   type Member,
+  mayLead,
 } from "../cluster-log.ts";
 import type { AppendDone, EntryCopy, LogEntry } from "../log.ts";
 import { EtcdChannel, type EtcdServers, isDenied, isFull } from "./client/channel.ts";
@@ -118,7 +119,7 @@ export class EtcdLog implements ClusterLog {
 
   constructor(options: EtcdLogOptions, keys: GroupKeys, local: LocalMember) {
     const { clock, random, scheduler, limits, livenessKeys } = options;
-    const { validMs, storesMin, quotaBytes } = limits;
+    const { validMs, quotaBytes } = limits;
     const channels = openChannels(options);
     const { append, control, pages } = channels;
     const changed = new Signal(scheduler);
@@ -139,7 +140,7 @@ export class EtcdLog implements ClusterLog {
     const observer = new Observer({ ...ports, channels, view, leaderChanged });
     const group = { ...ports, channel: control, view, heartbeat, observer, self: local };
     const leadership = new EtcdLeader(group);
-    const leading = { ...group, leadership, storesMin, quotaBytes };
+    const leading = { ...group, leadership, quotaBytes };
     const appendedBytes = (): number => this.appender.appendedBytes;
     const space = new Space({
       ...leading,
@@ -231,7 +232,7 @@ export class EtcdLog implements ClusterLog {
   /** Hands over if an append takes too long, and another node could lead. */
   private checkStall(): void {
     const { oldest } = this.appender;
-    const index = oldest !== 0 && liveOthers(this).length > 0 ? oldest : 0;
+    const index = oldest !== 0 && liveOthers(this).some(mayLead) ? oldest : 0;
     if (this.stall.isDue(index, this.confirmedParts, this.runningTime.read()))
       void this.leadership.resign(Promise.resolve());
   }

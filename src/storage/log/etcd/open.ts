@@ -35,6 +35,8 @@ export interface EtcdRootOptions {
   readonly random: Random;
   readonly scheduler: Scheduler;
   readonly limits?: Partial<EtcdLogLimits>;
+  /** Raises `storesMin`. It is called for every truncation, because machines join and leave. */
+  readonly copiesMin?: () => number;
   /** Asks another node for the index up to which its store is durable. Needed if etcd is full. */
   readonly durable?: (member: Member) => Promise<LogIndex>;
   /** Without it, a request that blocks the leader for longer than `validMs` causes a failover. */
@@ -60,7 +62,13 @@ export class EtcdRoot implements ClusterRoot {
 
   constructor(options: EtcdRootOptions) {
     this.options = options;
-    this.limits = { ...etcdLogDefaults, ...options.limits };
+    const given = { ...etcdLogDefaults, ...options.limits };
+    this.limits = {
+      ...given,
+      get storesMin() {
+        return Math.max(given.storesMin, options.copiesMin?.() ?? 1);
+      },
+    };
     const slash = options.root.lastIndexOf("/");
     this.place = {
       root: options.root.slice(0, slash),

@@ -395,7 +395,8 @@ export class SharedLog implements ClusterLog {
         if (this.closed) throw new StrongroomError("LOG_CLOSED");
         if (reader.next <= group.last) continue;
         if (group.lost || reader.next > group.last + 1) throw new StrongroomError("LOG_LOST");
-        if (group.leader === null && group.mayLead(this.local.nodeId)) {
+        const stands = this.local.priority !== 0 && group.mayLead(this.local.nodeId);
+        if (group.leader === null && stands) {
           const usedMs = Math.max(group.clockMs, this.nowMs()) + validMs;
           this.clockFloorMs = Math.max(usedMs, this.appliedTimeMs());
           group.clockMs = this.clockFloorMs;

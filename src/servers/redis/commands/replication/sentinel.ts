@@ -9,6 +9,7 @@ import { splitAddress } from "../../../../base/address.ts";
 import type { StrongroomError } from "../../../../base/errors.ts";
 import type { Reply } from "../../../../resp/reply.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
+import { priorityOf } from "../../../../storage/log/cluster-log.ts";
 import { addressOf, usesTls } from "../../cluster-api.ts";
 import { afterBarrier, unconfirmedText } from "../../connection/login.ts";
 import type { Call, ServerCommand } from "../../context.ts";
@@ -19,7 +20,7 @@ import { command, container } from "../define.ts";
 type Node = Pick<
   ClusterNode,
   "id" | "host" | "port" | "isSelf" | "isMaster" | "alive" | "offset" | "sentinelPort"
->;
+> & { readonly priority?: number | undefined };
 type Fields = Readonly<Record<string, string | number>>;
 
 /** A new leader usually takes over within 3 s. */
@@ -145,7 +146,7 @@ function replicas(call: Call): void {
     "master-link-status": node.alive && master !== undefined ? "ok" : "err",
     "master-host": master?.host ?? "?",
     "master-port": master?.port ?? 0,
-    "slave-priority": 100,
+    "slave-priority": priorityOf(node),
     "slave-repl-offset": node.offset,
   });
   writeAll(call.reply, nodes.filter(({ isMaster }) => !isMaster).map(fieldsOf));

@@ -20,7 +20,7 @@ export interface EtcdLogLimits {
   readonly entryBytesMax: number;
   /** Limit for entries that are not yet durable. Above it, appends fail with LOG_BUSY. */
   readonly pendingBytesMax: number;
-  /** An entry is deleted only once it is in the stores of this many nodes. */
+  /** An entry is deleted only once it is in the stores of this many nodes. It may change. */
   readonly storesMin: number;
   /**
    * A log of this many entries counts as a shortage of space. etcd keeps every key in memory, and

@@ -299,20 +299,21 @@ export class GroupView {
     const liveness = this.livenessRecords.get(incarnation);
     if (liveness?.isMember !== true) return null;
     if (liveness.isIncompatible && !this.isOtherGroup) return null;
-    const { nodeId, peerAddress, clientAddress, tlsPort, sentinelPort } = liveness;
+    const { nodeId, peerAddress, clientAddress, tlsPort, sentinelPort, priority } = liveness;
     const held = this.synced.get(incarnation) ?? 0;
     const synced = Math.max(0, held) as LogIndex;
     const alive = this.isAlive(liveness);
-    const addresses = {
+    const stated = {
       peerAddress,
       clientAddress,
       ...(tlsPort === undefined ? {} : { tlsPort }),
       ...(sentinelPort === undefined ? {} : { sentinelPort }),
+      ...(priority === undefined ? {} : { priority }),
     };
     const busy =
       alive && liveness.signRevision > liveness.modRevision ? { isBusy: true as const } : {};
     const index = liveness.index && { index: liveness.index };
-    return { incarnation, nodeId, ...addresses, synced, alive, waits: held < 0, ...busy, ...index };
+    return { incarnation, nodeId, ...stated, synced, alive, waits: held < 0, ...busy, ...index };
   }
 
   get members(): Member[] {

@@ -8,6 +8,7 @@ import { GrpcError } from "../../../../platform/net/grpc.ts";
 import { systemScheduler } from "../../../../platform/process/scheduler.ts";
 import { until } from "../../../../platform/testing/wait.ts";
 import type { EtcdTransaction } from "../client/requests.ts";
+import { encodeLiveness } from "../format/liveness.ts";
 import { LogTail } from "../group/tail.ts";
 import { addMember, followerOn, keys, leaderOn, other, own, termEnds } from "../testing/group.ts";
 import {
@@ -81,10 +82,10 @@ test("lead: a candidate that loses does not take the winner's limit for its cloc
 test("lead: a node that would refuse writes lets the others go first, but not for ever", () => {
   let nowMs = 10_000;
   const livenessRecords = new Map([["old", { seenMs: nowMs, validMs: 2000 }]]);
-  const view = { leader: { incarnation: "old", revision: 7 }, livenessRecords };
+  const view = { leader: { incarnation: "old", revision: 7 }, livenessRecords, members: [] };
   const heartbeat = { incarnation: "own", createRevision: 3, graceMs: 0 };
   const clock = { monotonicMs: () => nowMs };
-  const deps = { view, heartbeat, clock, validMs: 2000 } as unknown as LeadershipDeps;
+  const deps = { self: {}, view, heartbeat, clock, validMs: 2000 } as unknown as LeadershipDeps;
   const healthy = new EtcdLeader(deps);
   const unfit = new EtcdLeader(deps);
   unfit.defers = () => true;
@@ -216,4 +217,32 @@ test("lead: a winner does not lead if its watch reports a later term at any step
     // It must not take the limit of the later leader for its own clock either.
     expect(heartbeat.floorMs).toBeLessThan(validMs);
   }
+});
+
+test.each([
+  ["nobody leads", "", Infinity],
+  ["it is the named successor", `>${own}`, Infinity],
+  ["it has already won, and nobody else could replace it", own, 0],
+])("lead: the wait of a node with priority 0 if %s", async (_name, leader, waitMs) => {
+  const etcd = new ModelEtcd();
+  etcd.put(keys.leader, leader);
+  const { self, leadership } = await followerOn(etcd);
+  self.priority = 0;
+  expect(leadership.waitMs).toBe(waitMs);
+  self.priority = 1;
+  expect(leadership.waitMs).toBe(0);
+});
+
+test.each([
+  [99, 200],
+  [100, 0],
+  [101, 0],
+  [0, 0],
+])("lead: beside a running node with priority %i, a node waits %i ms", async (priority, waitMs) => {
+  const etcd = new ModelEtcd();
+  const { self, leadership, observer, validMs } = await followerOn(etcd);
+  const record = { ...self, nodeId: "b", validMs, clockMs: 0, priority };
+  etcd.put(keys.liveness(other), encodeLiveness(keys.liveness(other), record, null));
+  await observer.refresh();
+  expect(leadership.waitMs).toBe(waitMs);
 });

@@ -11,6 +11,7 @@ import type { Clock, Random, Scheduler } from "../../../../base/ports.ts";
 import type { Signal } from "../../../../base/signal.ts";
 import { withTimeout } from "../../../../base/timeout.ts";
 import { GrpcError } from "../../../../platform/net/grpc.ts";
+import { type LocalMember, mayLead, priorityOf } from "../../cluster-log.ts";
 import type { EtcdChannel } from "../client/channel.ts";
 import { type Comparison, type Operation, writtenAt } from "../client/requests.ts";
 import type { GroupKeys } from "../format/keys.ts";
@@ -32,6 +33,7 @@ export interface LeadershipDeps {
   readonly scheduler: Scheduler;
   readonly changed: Signal;
   readonly validMs: number;
+  readonly self: Pick<LocalMember, "priority">;
 }
 
 const timeoutMs = 1000;
@@ -55,6 +57,12 @@ const successorShare = 0.25;
  * exceeds the time that a leader sits out after resigning.
  */
 const deferralShare = 1.5;
+/**
+ * A node waits this fraction of `validMs` for each better priority among the running nodes. The
+ * total stays below the time that a leader sits out, so that a handover does not return to it.
+ */
+const rankShare = 0.1;
+const rankMax = 4;
 
 export class EtcdLeader {
   /**
@@ -102,7 +110,9 @@ export class EtcdLeader {
   get waitMs(): number {
     const { view, heartbeat, clock, validMs } = this.deps;
     const { incarnation, revision } = view.leader;
-    const { vacantInMs } = this;
+    // No other node can replace a live one that the key refers to, so it must lead and hand over.
+    const stands = mayLead(this.deps.self) || incarnation === heartbeat.incarnation;
+    const vacantInMs = stands ? this.vacantInMs : Number.POSITIVE_INFINITY;
     const isNamed = [incarnation, incarnation.slice(1)].includes(heartbeat.incarnation);
     if (vacantInMs > 0 || isNamed) {
       this.vacancy = null;
@@ -110,7 +120,15 @@ export class EtcdLeader {
     }
     const nowMs = clock.monotonicMs();
     if (this.vacancy?.revision !== revision) this.vacancy = { revision, sinceMs: nowMs };
-    return this.defers() ? Math.max(0, this.vacancy.sinceMs + deferralShare * validMs - nowMs) : 0;
+    const share = (this.defers() ? deferralShare : 0) + rankShare * this.rank;
+    return Math.max(0, this.vacancy.sinceMs + share * validMs - nowMs);
+  }
+
+  private get rank(): number {
+    const { view, self } = this.deps;
+    const rivals = view.members.filter((one) => one.alive && !one.waits && mayLead(one));
+    const better = rivals.map(priorityOf).filter((priority) => priority < priorityOf(self));
+    return Math.min(new Set(better).size, rankMax);
   }
 
   /** Milliseconds until this node could try to take over if it were healthy. */

@@ -64,7 +64,7 @@ test("space: a rescue deletes a long log in steps", async () => {
   await new Space({
     ...node,
     ...node.limits,
-    storesMin: 1,
+    limits: { storesMin: 1 },
     durable,
     obstacle: () => null,
   }).rescue();

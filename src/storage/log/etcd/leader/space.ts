@@ -37,7 +37,7 @@ interface SpaceDeps {
   readonly appendedBytes: () => number;
   /** The reason why this group cannot delete its entries; null if it can. */
   readonly obstacle: () => string | null;
-  readonly storesMin: number;
+  readonly limits: { readonly storesMin: number };
   readonly quotaBytes: number;
 }
 
@@ -197,8 +197,8 @@ export class Space implements LogSpace {
 
   /** Deletes the entries that enough of these stores hold. */
   private async truncate(indexes: readonly number[]): Promise<void> {
-    const { channel, keys, view, tail, storesMin } = this.deps;
-    const held = indexes.toSorted((one, other) => other - one).at(storesMin - 1);
+    const { channel, keys, view, tail, limits } = this.deps;
+    const held = indexes.toSorted((one, other) => other - one).at(limits.storesMin - 1);
     if (held === undefined) return;
     // Followers can be ahead of the entries that were acknowledged to the leader.
     const end = Math.min(held, tail.last);

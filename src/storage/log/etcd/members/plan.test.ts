@@ -29,12 +29,24 @@ function steps(list: string, given: Partial<Joiner>): string {
 const ofC = { replaces: "c" };
 
 test.each([
-  ["the second machine stays a learner", "A", {}, "add, await-third"],
-  ["the third machine promotes both", "A b", {}, "add, promote n, promote b, done"],
-  ["a lagging learner delays both promotions", "A b?", {}, "add, await-third"],
+  ["the second machine stays a learner", "A", {}, "add, await-pair"],
+  ["the third machine promotes both", "A b", {}, "add, promote b, promote n, done"],
+  ["a lagging learner delays both promotions", "A b?", {}, "add, await-pair"],
   ["a lagging joiner waits", "A B n?", {}, "catch-up"],
   ["an interrupted promotion is completed", "A B n", {}, "promote n, done"],
-  ["a fourth machine is refused", "A B C", {}, "full"],
+  ["the second of two voters completes a pair", "A N b", {}, "promote b, done"],
+  ["the fourth machine gets no vote", "A B C", {}, "add, done"],
+  ["the fifth promotes the fourth first", "A B C d", {}, "add, promote d, promote n, done"],
+  ["the fifth continues between the promotions", "A B C D n", {}, "promote n, done"],
+  ["the fifth waits for a dead fourth", "A B C d-", {}, "add, await-pair"],
+  ["the fifth waits for a lagging fourth", "A B C d?", {}, "add, await-pair"],
+  ["a sixth machine is refused", "A B C D E", {}, "full"],
+  ["a sixth is refused during the promotions", "A B C d e", {}, "full"],
+  ["a dead one of five is replaced", "A B C- D E", ofC, "remove c, add, promote n, done"],
+  ["a live one of five is replaced", "A B C D E", ofC, "add, promote n, remove c, done"],
+  ["a replacement leaves the read replica alone", "A B C d", ofC, "add, promote n, remove c, done"],
+  ["a read replica is replaced by another", "A B c D", ofC, "remove c, add, done"],
+  ["an early vote does not end the copy", "A B C D N", { ...ofC, hasStore: false }, "await-store"],
   ["a dead learner is named, but not removed", "A b c-", {}, "full c"],
   ["a dead voter is removed first", "A B C-", ofC, "remove c, add, promote n, done"],
   ["a live voter is removed last", "A B C", ofC, "add, promote n, remove c, done"],
@@ -44,7 +56,7 @@ test.each([
     { ...ofC, hasStore: false },
     "add, await-store",
   ],
-  ["a machine has only one successor", "A B C d", ofC, "full"],
+  ["one of five has only one successor", "A B C D E f", ofC, "full"],
   ["an address can be reused", "A B C", { ...ofC, peerUrl: "c" }, "remove c, add, promote n, done"],
   ["a removed learner does not add itself again", "A", { wasAdded: true }, "removed"],
 ])("join: %s", (_name, list, joiner, expected) => {
@@ -57,9 +69,15 @@ test.each([
   ["A B- c", "c"],
   ["A B C- D-", ""],
   ["A B C- d", "c,d"],
-  ["A B C D", ""],
+  ["A B C", ""],
+  ["A B C d", "d"],
+  ["A B C D", "a,b,c,d"],
+  ["A B C D E", "a,b,c,d,e"],
+  ["A B C D E-", "e"],
+  ["A B C D- E-", "d,e"],
+  ["A B C- D- E-", ""],
   ["A B C D-", "d"],
-])("remove: only a learner or a dead voter beside a majority may leave %s", (list, expected) => {
+])("remove: only a member that the others can spare may leave %s", (list, expected) => {
   const members = list.split(" ").map(member);
   expect(members.flatMap((one) => (isSpare(members, one) ? [one.id] : [])).join()).toBe(expected);
 });

@@ -1,13 +1,19 @@
 /**
  * Decides the next change of etcd's members for one that joins. Each step follows from the member
  * list alone, so a join can be interrupted anywhere. Hazards: a voter that never starts stops all
- * writes, so members are added as learners; and two voters fail if either of them does, so a sole
- * voter waits for two learners. See docs/decisions/0330-own-etcd.md.
+ * writes, so members are added as learners; and an even number of voters needs a larger majority
+ * without surviving more failures, so learners are promoted in pairs.
+ * See docs/decisions/0330-own-etcd.md and docs/decisions/0670-five-machines.md.
  * @module
  */
 
-/** The number of voters in a complete cluster. */
-export const voterCount = 3;
+/** With fewer voters, the cluster cannot lose a machine. */
+export const votersMin = 3;
+/** A replacement may exceed this by one, until the old machine has been removed. */
+export const machinesMax = 5;
+export const learnersMax = 2;
+
+export const majorityOf = (voters: number): number => Math.floor(voters / 2) + 1;
 
 export interface ListedMember {
   /** In hexadecimal. */
@@ -39,17 +45,27 @@ export type MemberChange =
 
 export type JoinStep =
   | MemberChange
-  | { readonly kind: "done" | "removed" | "catch-up" | "await-store" | "await-third" }
+  | { readonly kind: "done" | "removed" | "catch-up" | "await-store" | "await-pair" }
   | { readonly kind: "full"; readonly deadLearner: ListedMember | undefined };
 
 /**
- * True for a member that may leave without a replacement: a learner, or a dead voter beside a
- * working majority, which is then also a majority of the remaining voters.
+ * True for a member that may leave without a replacement: a learner; a dead voter beside a working
+ * majority, which is then also a majority of the remaining voters; or any voter beyond the third,
+ * if all of them work.
  */
 export function isSpare(members: readonly ExaminedMember[], one: ExaminedMember): boolean {
   const voters = members.filter(({ isLearner }) => !isLearner);
   const working = voters.filter(({ isUp }) => isUp);
-  return one.isLearner || (!one.isUp && 2 * working.length > voters.length);
+  if (one.isLearner) return true;
+  if (one.isUp) return voters.length > votersMin && working.length === voters.length;
+  return working.length >= majorityOf(voters.length);
+}
+
+/** True if one more machine may join. Running learners make room once they have been promoted. */
+export function hasRoom(members: readonly Pick<ExaminedMember, "isLearner" | "isUp">[]): boolean {
+  const learners = members.filter(({ isLearner }) => isLearner);
+  const isBlocked = learners.length >= learnersMax && learners.some(({ isUp }) => !isUp);
+  return members.length < machinesMax && !isBlocked;
 }
 
 export function nextJoinStep(members: readonly ExaminedMember[], joiner: Joiner): JoinStep {
@@ -57,20 +73,30 @@ export function nextJoinStep(members: readonly ExaminedMember[], joiner: Joiner)
   const kept = members.filter((one) => one !== old);
   const own = kept.find(({ peerUrl }) => peerUrl === joiner.peerUrl);
   if (own === undefined && joiner.wasAdded) return { kind: "removed" };
-  if (own === undefined && kept.length >= voterCount)
+  if (own === undefined && !hasRoom(kept))
     return { kind: "full", deadLearner: kept.find(({ isLearner, isUp }) => isLearner && !isUp) };
   // etcd adds no member while a voter is dead.
   if (old !== undefined && (!old.isUp || old.isLearner || old.peerUrl === joiner.peerUrl))
     return { kind: "remove", member: old };
   if (own === undefined) return { kind: "add", peerUrl: joiner.peerUrl };
   if (own.isLearner && !own.hasCaughtUp) return { kind: "catch-up" };
-  if (old !== undefined) {
-    if (!own.isLearner) return { kind: "remove", member: old };
-    return joiner.hasStore ? { kind: "promote", member: own } : { kind: "await-store" };
-  }
-  const voters = kept.filter(({ isLearner }) => !isLearner).length;
-  const other = kept.find((one) => one !== own && one.isLearner && one.hasCaughtUp);
-  if (own.isLearner)
-    return voters === 1 && !other ? { kind: "await-third" } : { kind: "promote", member: own };
-  return voters === 2 && other ? { kind: "promote", member: other } : { kind: "done" };
+  if (old === undefined) return nextPromotion(kept, own);
+  if (!joiner.hasStore) return { kind: "await-store" };
+  return own.isLearner ? { kind: "promote", member: own } : { kind: "remove", member: old };
+}
+
+/**
+ * Of a pair, the other learner is promoted first. A read replica has finished its join, so after an
+ * interruption, the one that is left must be the one that is still taking steps.
+ */
+function nextPromotion(members: readonly ExaminedMember[], own: ExaminedMember): JoinStep {
+  const voters = members.filter(({ isLearner }) => !isLearner).length;
+  const other = members.find((one) => one !== own && one.isLearner);
+  if (!own.isLearner)
+    return voters === 2 && other?.hasCaughtUp
+      ? { kind: "promote", member: other }
+      : { kind: "done" };
+  if (voters % 2 === 0) return { kind: "promote", member: own };
+  if (other?.hasCaughtUp && voters < machinesMax) return { kind: "promote", member: other };
+  return { kind: voters === votersMin && other === undefined ? "done" : "await-pair" };
 }

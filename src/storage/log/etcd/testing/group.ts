@@ -41,7 +41,15 @@ export async function followerOn(etcd: ModelEtcd, indexes = [1, 2, 3]) {
   const tail = new LogTail();
   const limits = { ...etcdLogDefaults, partBytesMax: 10 };
   const changed = new Signal(scheduler);
-  const ports = { ...etcd.ports, keys, self, tail, limits, validMs, changed };
+  const ports = {
+    ...etcd.ports,
+    keys,
+    self: { ...self, priority: 100 },
+    tail,
+    limits,
+    validMs,
+    changed,
+  };
   const heartbeat = new Heartbeat({ ...ports, livenessKeys: null });
   const view = new GroupView(clock, heartbeat, null);
   const channels = { control: channel, watch: channel };

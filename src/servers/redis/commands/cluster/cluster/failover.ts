@@ -8,6 +8,7 @@
 import { isStrongroomError } from "../../../../../base/errors.ts";
 import { syntaxError } from "../../../../../state/commands/errors.ts";
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
+import { mayLead } from "../../../../../storage/log/cluster-log.ts";
 import type { Call } from "../../../context.ts";
 import { clusterOf } from "./nodes-of.ts";
 
@@ -31,8 +32,9 @@ function failCommand(error: Error): never {
 export async function handOver(call: Call): Promise<void> {
   const { reply } = call;
   const cluster = clusterOf(call);
-  const { members, self } = cluster.view;
-  if (!members.some(({ alive, incarnation }) => alive && incarnation !== self.incarnation))
+  const { members, leader, self } = cluster.view;
+  const { incarnation } = leader ?? self;
+  if (!members.some((one) => one.alive && mayLead(one) && one.incarnation !== incarnation))
     throw new CommandError("ERR no other node could take over");
   await cluster.handOver().catch(failCommand);
   reply.ok();

@@ -27,6 +27,7 @@ export interface ClusterNode {
   readonly isSelf: boolean;
   readonly isMaster: boolean;
   readonly alive: boolean;
+  readonly priority: number | undefined;
   /** The last entry that the node is known to have applied. */
   readonly offset: number;
 }
@@ -94,6 +95,7 @@ function describe(
       isSelf,
       isMaster: member.incarnation === leader?.incarnation,
       alive: member.alive,
+      priority: member.priority,
       offset: applied,
     };
   });

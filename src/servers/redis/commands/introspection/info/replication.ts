@@ -23,7 +23,7 @@ function followerFields(server: ServerContext): Field[] {
     ["master_sync_in_progress", 0],
     ["slave_read_repl_offset", appliedIndex],
     ["slave_repl_offset", appliedIndex],
-    ["slave_priority", 100],
+    ["slave_priority", server.settings.get("replica-priority") ?? 100],
     ["slave_read_only", 1],
     ["replica_announced", 1],
     ["connected_slaves", 0],
