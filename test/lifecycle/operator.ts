@@ -117,12 +117,11 @@ export class Operator {
     }
   }
 
-  async requireRefusal(line: string, at: Node, refusal: RegExp, offline = false): Promise<string> {
+  async requireRefusal(line: string, at: Node, refusal: RegExp, offline = false): Promise<void> {
     const command = this.spawn(line, at, offline);
     await command.ended;
     assert.notEqual(command.child.exitCode, 0, `\`${line}\` was not refused`);
     if (!outages.test(command.output)) assert.match(command.output, refusal);
-    return command.output;
   }
 
   /** An interrupted step is interrupted at its first opportunity, and at some later ones. */

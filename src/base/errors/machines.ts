@@ -140,11 +140,11 @@ export const machineErrors = {
   },
   RECOVERY_OTHER_SURVIVOR: {
     retryable: false,
-    what: "the recovery must run on another surviving machine",
-    kept: unchanged,
+    what: "the recovery continues on another survivor, whose data is at least as new",
+    kept: "this machine has stopped, and its data is unchanged",
     todo:
-      "leave this machine running, and run the same command on that one; only if its data is " +
-      "unusable, stop it, and add it to --lost here",
+      "once that machine prints a token, move this one's data directory aside, and run " +
+      "`strongroom cluster join TOKEN --announce HOST`",
   },
   RECOVERY_STILL_WRITING: {
     retryable: false,

@@ -84,13 +84,18 @@ export async function requireSilentBackup(host: Host): Promise<void> {
   }
 }
 
+export function inspectOwnStore(host: Host, parts: BackupCheckParts): Promise<NodeData> {
+  const settings = { ...host.settings, kek: [...host.kekSpecs] };
+  return parts.inspectStore(settings, { ...host.request.environment });
+}
+
 /**
  * Asks the running node, or else reads its store.
  * @returns the reason if both fail.
  * @throws DATA_DIR_IN_USE if a backup is configured, and the node hangs.
  */
 async function nodeDataOf(host: Host, parts: BackupCheckParts) {
-  const { context, settings, request } = host;
+  const { context, settings } = host;
   const reason = (error: unknown): StrongroomError => {
     if (!isStrongroomError(error)) throw error;
     return error;
@@ -104,8 +109,7 @@ async function nodeDataOf(host: Host, parts: BackupCheckParts) {
   const running = await withTimeout(keepAliveScheduler, statusMsMax, ask().catch(reason));
   if (running !== undefined && !isStrongroomError(running)) return running;
   host.say(`opening ${settings["data-dir"]}, to compare it with the backup`);
-  const withKeks = { ...settings, kek: [...host.kekSpecs] };
-  const stored = await parts.inspectStore(withKeks, { ...request.environment }).catch(reason);
+  const stored = await inspectOwnStore(host, parts).catch(reason);
   if (isStrongroomError(stored, "DATA_DIR_IN_USE") && settings.backup !== undefined) {
     const todo = "stop this machine's node, which is not responding, and repeat the command";
     throw new StrongroomError(stored.code, stored.detail, { todo });
@@ -118,7 +122,10 @@ async function nodeDataOf(host: Host, parts: BackupCheckParts) {
  * A member writes an entry to its write-ahead log before it learns that the entry is committed.
  * Clients cannot read uncommitted entries, so this searches the member's files for the key.
  */
-function mayBeInEtcd({ context: { disk }, settings, etcdDir, file }: Host, index: number): boolean {
+export function mayBeInEtcd(
+  { context: { disk }, settings, etcdDir, file }: Host,
+  index: number,
+): boolean {
   const folder = `${etcdDir}/${file.folder}/member`;
   const logs = disk.list(`${folder}/wal`).filter((name) => name.endsWith(".wal"));
   const paths = [...logs.map((name) => `${folder}/wal/${name}`), `${folder}/snap/db`];
@@ -135,6 +142,7 @@ const unchecked = (why: string) => new StrongroomError("RECOVERY_BACKUP_UNCHECKE
  */
 export async function requireCurrentData(host: Host, parts: BackupCheckParts): Promise<void> {
   const { backup } = host.settings;
+  if (host.request.options.ignoreBackup === true) return;
   const found = await withBackup(host, async (reader, own) => {
     host.say("comparing this machine's data with the backup");
     const all = await withinAnswer(reader.objects, answerMsMax, (objects, signal) =>

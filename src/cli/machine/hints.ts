@@ -22,7 +22,7 @@ const mayHaveSurvivors = ({ file }: Machine): boolean => othersIn(file).length >
 
 export const omitSurvivors = (machine: Machine): string =>
   mayHaveSurvivors(machine)
-    ? "; if another one has survived, start it, and omit it from --lost"
+    ? "; if another one has survived, omit it from --lost, and run the command there too"
     : "";
 
 /** The command that continues the cluster on this machine, in backticks. */
@@ -89,7 +89,7 @@ const advice: Partial<Record<ErrorCode, (machine: Machine, facts: ErrorFacts) =>
   RECOVERY_NOT_LOST: (machine) =>
     "if a majority works, no recovery is needed, so follow `strongroom cluster doctor`; " +
     (mayHaveSurvivors(machine)
-      ? "otherwise, start the survivors, and name only the other machines in --lost; a survivor " +
+      ? "otherwise, name the lost machines in --lost, and run the command on each survivor; one " +
         "that does not work must be stopped and named too"
       : `otherwise, stop all other machines, and run ${commandWithLost(machine)}`),
   RECOVERY_UNFINISHED: (machine) =>

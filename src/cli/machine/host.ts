@@ -118,7 +118,12 @@ export class Host {
       const open = () => HeldPort.open(this.own.listenHost, port, this.mark);
       this.ports.push(await retry(keepAliveTime, whileInUse, open));
     }
-    this.ports[0].answer = (request) => this.answerRecovery(request);
+    this.answerWith((request) => this.answerRecovery(request));
+  }
+
+  /** Sets how the held peer port replies to a recovery on another machine. */
+  answerWith(answer: HeldPort["answer"]): void {
+    this.ports[0].answer = answer;
   }
 
   private answerRecovery(request: string): string {

@@ -8,7 +8,7 @@ import {
 import type { Host } from "./host.ts";
 import { requirePlace } from "./join-checks.ts";
 import { requireLost } from "./recover.ts";
-import { requireBestSurvivor } from "./survivors.ts";
+import { bestOf, lastEntryAfter } from "./survivors.ts";
 
 function machine(name: string, changes: Partial<MachineStatus> = {}): MachineStatus {
   const healthy = { isVoter: true, isMemberUp: true, isNodeUp: true, hasStore: true };
@@ -84,34 +84,17 @@ test("recover: of three machines, both others must be named", async () => {
   await expect(recover("a,b,c")).rejects.toThrow("MACHINE_UNKNOWN");
 });
 
-const at = (appliedIndex: number, leader = 0n) => ({ appliedIndex, leader });
-type Statuses = Record<string, ReturnType<typeof at> | null>;
-
-/** The outcome on each of the survivors, of which `r` has no vote. */
-function choose(statuses: Statuses, state: MemberFile["state"] = "member") {
-  const outcomes = Object.keys(statuses).map((address, _, all) => {
-    const others = all.filter((one) => one !== address);
-    const file = { address, voters: [..."abcde"], state };
-    return requireBestSurvivor(file, others, async (one) => statuses[one]).then(
-      () => "recovers",
-      (error) => error.code.replace("RECOVERY_", ""),
-    );
-  });
-  return Promise.all(outcomes).then((all) => all.join(" "));
-}
-
-test.each<[string, Statuses, string]>([
-  ["the longer log wins", { a: at(7), b: at(8) }, "OTHER_SURVIVOR recovers"],
-  ["only one of equals wins", { b: at(7), a: at(7) }, "OTHER_SURVIVOR recovers"],
-  ["a stopped one cannot be compared", { a: at(7), b: null }, "NOT_LOST NOT_LOST"],
-  ["one still has a leader", { a: at(7), b: at(7, 1n) }, "NOT_LOST NOT_LOST"],
-  ["a learner's leader means nothing", { a: at(7), r: at(7, 1n) }, "recovers OTHER_SURVIVOR"],
-  ["three are a majority", { a: at(7), b: at(7), c: at(7) }, "NOT_LOST NOT_LOST NOT_LOST"],
-  ["a sole one need not run", { a: null }, "recovers"],
-])("recover: among the survivors, %s", async (_name, statuses, expected) => {
-  expect(await choose(statuses)).toBe(expected);
+test.each([
+  ["the longer log", [5, 7], [3, 8], "b"],
+  ["the newer store, if the logs are equal", [5, 7], [6, 7], "b"],
+  ["only one of equals", [5, 7], [5, 7], "a"],
+])("recover: all survivors choose %s", (_name, ofA, ofB, expected) => {
+  const all = [ofA, ofB].map(([stored, last], n) => ({ address: "ab"[n], stored, last }));
+  expect([bestOf(all).address, bestOf(all.toReversed()).address]).toEqual([expected, expected]);
 });
 
-test("recover: an interrupted recovery continues, unless the other survivor has left", async () => {
-  expect(await choose({ a: null, b: at(7) }, "salvage")).toBe("recovers NOT_LOST");
+test("recover: a survivor has the entries of its store, and those that follow in etcd", () => {
+  for (let last = 0; last < 70; last++)
+    expect(lastEntryAfter(20, (index) => index <= last)).toBe(Math.max(20, last));
+  expect(lastEntryAfter(20, (index) => index > 30 && index < 60)).toBe(20);
 });

@@ -38,7 +38,9 @@ const progress: Partial<Record<JoinStep["kind"], string>> = {
 
 export function clusterFull(deadLearner: string | undefined): StrongroomError {
   if (deadLearner === undefined) return new StrongroomError("JOIN_CLUSTER_FULL", "it has five");
-  const advice = `one without a vote is down, so run \`strongroom cluster remove ${deadLearner}\``;
+  const advice =
+    "one without a vote is down or still starting; " +
+    `if it is gone, run \`strongroom cluster remove ${deadLearner}\``;
   return new StrongroomError("JOIN_CLUSTER_FULL", advice);
 }
 

@@ -2,7 +2,7 @@
  * `cluster recover --lost` continues the cluster on one survivor. It first moves the writes that
  * only its etcd member has into the node's store, and then starts a new etcd with a new authority.
  * Hazard: the lost machines would form a quorum of their own, so none of them may be running.
- * Another survivor has no majority, and stops once it sees the new authority.
+ * If several machines have survived, `survivors.ts` chooses one, and the others stay stopped.
  * See docs/operations/recovery.md.
  * @module
  */
@@ -19,13 +19,14 @@ import type { KekWaiting } from "../../crypto/kek/kek-retry.ts";
 import { refuseOwnLog, requireData } from "../../node/directory-kind.ts";
 import { askPort, probePort } from "../../platform/net/port-probe.ts";
 import type { MemberFile } from "../../replica/api/machine-api.ts";
+import { majorityOf } from "../../storage/log/etcd/members/plan.ts";
 import { confirmed } from "../admin/call.ts";
 import { type BackupCheckParts, requireCurrentData, requireSilentBackup } from "./backup-checks.ts";
 import type { Host } from "./host.ts";
 import { inspectData, keksOfData, newAuthority } from "./init.ts";
 import { unknownMachine } from "./join-checks.ts";
 import { MachineRun, retirementOf } from "./run.ts";
-import { memberStatusAt, requireBestSurvivor } from "./survivors.ts";
+import { requireBestSurvivor } from "./survivors.ts";
 
 const warning =
   "the lost machines must be wiped or stay off, because they would accept writes of their own; " +
@@ -41,32 +42,37 @@ async function requireGone({ secret, context }: Host, address: string): Promise<
     throw new StrongroomError("RECOVERY_NOT_LOST", `${ports[open]} responds`);
 }
 
-/** @throws MACHINE_UNKNOWN, RECOVERY_NOT_LOST, RECOVERY_OTHER_SURVIVOR. */
-export async function requireLost(host: Host, lost: string): Promise<void> {
+/** @returns the other survivors to compare with. @throws MACHINE_UNKNOWN, RECOVERY_NOT_LOST. */
+export async function requireLost(host: Host, lost: string): Promise<string[]> {
   const { file, own } = host;
   const others = othersIn(file).map((one) => ({ address: one, nodeId: file.nodes[one] ?? "" }));
   const names = lost === "none" ? [] : lost.split(",");
   const named = names.map((name) => findMachine(others, name) ?? unknownMachine(name, others));
-  const survivors = others.filter((one) => !named.includes(one)).map(({ address }) => address);
-  await requireBestSurvivor(file, survivors, (address) => memberStatusAt(host, address));
+  const omitted = others.filter((one) => !named.includes(one)).map(({ address }) => address);
+  const votes = [file.address, ...omitted].filter((one) => file.voters.includes(one)).length;
+  if (omitted.length > 0 && votes >= majorityOf(file.voters.length))
+    throw new StrongroomError("RECOVERY_NOT_LOST", `--lost does not name ${omitted.join(", ")}`);
+  // Once the salvage has begun, this machine has been chosen, and the others have stopped.
+  const survivors = file.state === "salvage" ? [] : omitted;
   // This machine's address differs from that in the file if it has moved, or is a copy.
   const asked = [file.address, ...othersIn(file)].filter(
     (one) => one !== own.address && !survivors.includes(one),
   );
   await Promise.all(asked.map((address) => requireGone(host, address)));
+  return survivors;
 }
 
 /** True if the same command has already created the new etcd. */
 const isRepeated = (file: MemberFile, lost: string): boolean =>
   file.state === "renew" || (file.lost === lost && lost !== "none" && othersIn(file).length === 0);
 
-/** Changes nothing, and leaves a running node alone. */
+/** Changes nothing, and leaves a running node alone. @returns the result of `requireLost`. */
 async function check(
   host: Host,
   program: string,
   lost: string,
   parts: BackupCheckParts,
-): Promise<void> {
+): Promise<string[]> {
   const file = await host.open();
   if (file === null) {
     const advice = "without it, run `cluster detach` and `cluster init` on the newest data";
@@ -80,13 +86,13 @@ async function check(
   const { stderr } = spawnSync(program, ["salvage"], { env: {}, encoding: "utf8" });
   if (!stderr.includes("usage: etcd salvage"))
     throw new StrongroomError("ETCD_PROGRAM_MISSING", `${program} lacks the command \`salvage\``);
-  if (!isRepeated(file, lost)) await requireLost(host, lost);
+  const survivors = isRepeated(file, lost) ? [] : await requireLost(host, lost);
   confirmed(host.request.options, warning);
-  if (isRepeated(file, lost)) return;
+  if (isRepeated(file, lost)) return [];
   if (file.voters.some((one) => one !== file.address)) await requireSilentBackup(host);
   // An interrupted salvage may have put entries into the backup that are only in its copy of etcd.
-  if (file.state !== "salvage" && host.request.options.ignoreBackup !== true)
-    await requireCurrentData(host, parts);
+  if (file.state !== "salvage" && survivors.length === 0) await requireCurrentData(host, parts);
+  return survivors;
 }
 
 /** Lets the node recover the log and stop, without admitting clients. */
@@ -129,11 +135,15 @@ export async function recoverMachine(
   parts: BackupCheckParts,
 ): Promise<void> {
   const lost = String(host.request.options.lost);
-  await check(host, program, lost, parts);
+  const survivors = await check(host, program, lost, parts);
   await host.claim(!isRepeated(host.file, lost));
   await host.holdPorts();
   await host.requireOwnAddress();
   await host.open();
+  if (survivors.length > 0) {
+    await requireBestSurvivor(host, survivors, parts);
+    await requireCurrentData(host, parts);
+  }
   let hasWaited = false;
   if (!isRepeated(host.file, lost)) {
     const { file, own } = host;

@@ -22,7 +22,7 @@ import {
 } from "./member-file.ts";
 import { predecessorsAfter, successionProofs, supersedes } from "./successor.ts";
 import { decodeToken, encodeToken } from "./token.ts";
-import { vacancyExchange, vacancyReply } from "./vacancy.ts";
+import { positionExchange, positionReply, vacancyExchange, vacancyReply } from "./vacancy.ts";
 
 const kekOf = (fill: number) => new LocalKek(Buffer.alloc(32, fill), nodePrimitives, systemRandom);
 const kek = kekOf(1);
@@ -214,4 +214,15 @@ test("lockout: a member list without this machine is not believed", async () => 
   const machines = NodeMachines.of(replica as never) as NodeMachines;
   vi.spyOn(machines, "list").mockResolvedValue([{ nodeId: "other" }] as never);
   await expect(machines.replaceAuthority(1)).rejects.toThrow("does not list this machine");
+});
+
+test("a survivor's position cannot be forged, replayed or read without the secret", () => {
+  const secret = Buffer.alloc(32, 1);
+  const { request, read } = positionExchange(secret, "a:1", systemRandom);
+  const reply = positionReply(secret, "a:1", request, [5, 7]);
+  expect(read(reply)).toEqual([5, 7]);
+  for (const forged of ["", `${reply}0`, vacancyReply(secret, "a:1", request)])
+    expect(read(forged)).toBeNull();
+  expect(positionExchange(secret, "a:1", systemRandom).read(reply)).toBeNull();
+  expect(positionReply(Buffer.alloc(32), "a:1", request, [5, 7])).toBe("");
 });

@@ -74,7 +74,7 @@ export function reportMachines(
   const hasMajority = all.some(({ votes }) => votes);
   const ofLog = alarms.length > 0 ? "its log is refusing writes" : "";
   // Unlike a node that is down, such a node can win an election, and then serves no other node.
-  const hidden = all.find((one) => one.isVoter && !one.node && running.includes(one.address));
+  const hidden = all.find((one) => one.votes && !one.node && running.includes(one.address));
   const ofNode = hidden && `the node at ${hidden.address} is running, but cannot be reached`;
   const counted = faultToleranceOf(all);
   const problem = hasMajority ? counted.failoverProblem || ofNode || ofLog : "it has no majority";

@@ -1,7 +1,8 @@
 /**
  * Lets a waiting machine tell a recovery that it has neither an etcd member nor data, so that it
  * counts as lost although it responds. Both messages are authenticated by the authority's secret,
- * so other clients learn nothing, and cannot make a working machine look lost.
+ * so other clients learn nothing, and cannot make a working machine look lost. The survivors
+ * of a recovery tell each other their log positions in the same way.
  * @module
  */
 import { createHmac } from "node:crypto";
@@ -16,7 +17,7 @@ function exchangeOf(secret: Buffer, address: string, nonce: string) {
     createHmac("sha256", secret)
       .update(`${labels.vacancy}${kind}\0${address}\0${nonce}`)
       .digest("hex");
-  return { request: nonce + tag("request"), reply: tag("reply") };
+  return { request: nonce + tag("request"), reply: tag("reply"), tag };
 }
 
 /** A new request for the machine at this address, and the reply that it sends if it is vacant. */
@@ -27,4 +28,28 @@ export const vacancyExchange = (secret: Buffer, address: string, random: Random)
 export function vacancyReply(secret: Buffer, address: string, received: string): string {
   const { request, reply } = exchangeOf(secret, address, received.slice(0, nonceChars));
   return sameTag(Buffer.from(request), Buffer.from(received)) ? reply : "";
+}
+
+/** A new request for a survivor's log indexes. `read` returns null for a forged reply. */
+export function positionExchange(secret: Buffer, address: string, random: Random) {
+  const { request } = vacancyExchange(secret, address, random);
+  const read = (reply: string): number[] | null => {
+    const indexes = reply.split(" ").slice(1).map(Number);
+    const expected = positionReply(secret, address, request, indexes);
+    return sameTag(Buffer.from(expected), Buffer.from(reply)) ? indexes : null;
+  };
+  return { request, read };
+}
+
+/** The reply of a survivor, or "" if the request is not authentic. */
+export function positionReply(
+  secret: Buffer,
+  address: string,
+  received: string,
+  indexes: readonly number[],
+): string {
+  if (vacancyReply(secret, address, received) === "") return "";
+  const { tag } = exchangeOf(secret, address, received.slice(0, nonceChars));
+  const text = indexes.join(" ");
+  return `${tag(`position ${text}`)} ${text}`;
 }

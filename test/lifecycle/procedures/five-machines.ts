@@ -8,7 +8,7 @@ import { rmSync } from "node:fs";
 import { requireAlarm } from "../checks.ts";
 import { adminOf, type Cluster, type Node } from "../cluster.ts";
 import type { Operator } from "../operator.ts";
-import { failOne, fileOf, grow, joinMachine, setUp } from "./own-etcd.ts";
+import { failOne, fileOf, grow, joinMachine } from "./own-etcd.ts";
 
 const alreadyDone = /CLUSTER_NODE_UNKNOWN/;
 
@@ -109,31 +109,35 @@ export async function loseTwoMachines(operator: Operator): Promise<void> {
   await requireSize(cluster, 5, 2);
 }
 
-/** The last three machines were all needed for a majority, so both survivors have every write. */
+/** One survivor has missed the last writes, and the other has been killed along with the rest. */
 export async function loseThreeMachines(operator: Operator): Promise<void> {
-  const { cluster } = operator;
-  const lost = [...(await destroyTwo(operator)), await operator.pick()];
+  const { cluster, writer, choices } = operator;
+  await growTo(operator, 5);
+  const behind = await failOne(operator);
+  const lost = [choices.of(cluster.running)];
   await cluster.destroy(lost);
-  await requireAlarm(cluster, cluster.nodes[0], /CRITICAL .*recover --lost/);
-  const line = `recover --lost ${lost.map(({ host }) => host)}`;
-  const chosen: Node[] = [];
-  for (const at of cluster.nodes) {
-    const refusal = /CONFIRMATION_MISSING|RECOVERY_OTHER_SURVIVOR/;
-    // A member takes a few seconds to notice that its leader has gone.
-    const output = await cluster.site.eventually(`${at.name} compares the survivors`, () =>
-      operator.requireRefusal(`cluster ${line} --data-dir ${at.dataDir}`, at, refusal, true),
-    );
-    if (output.includes("CONFIRMATION_MISSING")) chosen.push(at);
-    cluster.site.expectExit(at.name);
+  // All three remaining machines are needed for a majority, so each has these writes.
+  await writer.check();
+  const current = await operator.pick();
+  lost.push(...cluster.running.filter((node) => node !== current));
+  await cluster.kill(cluster.running);
+  await cluster.destroy(lost);
+  for (const node of [behind, current]) {
+    cluster.launch(node);
+    cluster.site.expectExit(node.name);
   }
-  assert.equal(chosen.length, 1, "exactly one survivor may recover");
-  const [other] = cluster.nodes.filter((node) => node !== chosen[0]);
-  cluster.mayHaveBackupGap = true;
-  await setUp(operator, chosen[0], `${line} --yes`);
-  await cluster.site.eventually(`${other.name} stops`, () =>
-    assert(cluster.stopped.includes(other)),
+  await cluster.site.eventually("the survivors wait for a majority", () =>
+    Promise.all(
+      cluster.nodes.map((node) => assert.rejects(async () => adminOf(node).status(), /majority/)),
+    ),
   );
-  assert.equal(fileOf(other).state, "superseded");
-  rmSync(other.dataDir, { recursive: true });
+  cluster.mayHaveBackupGap = true;
+  const line = `cluster recover --lost ${lost.map(({ host }) => host)} --yes --setup-only`;
+  await Promise.all([
+    operator.requireRefusal(`${line} --data-dir ${behind.dataDir}`, behind, /OTHER_SURVIVOR/, true),
+    operator.run(`${line} --data-dir ${current.dataDir}`, { at: current, offline: true }),
+  ]);
+  await cluster.start([current]);
+  rmSync(behind.dataDir, { recursive: true });
   await grow(operator);
 }

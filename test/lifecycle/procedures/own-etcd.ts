@@ -15,7 +15,7 @@ const remove = (path: string): void => rmSync(path, { recursive: true });
 export const fileOf = (node: Node): MemberFile =>
   JSON.parse(readFileSync(join(etcdDirOf(node), "member.json"), "utf8")).file;
 
-export async function setUp(operator: Operator, at: Node, line: string): Promise<void> {
+async function setUp(operator: Operator, at: Node, line: string): Promise<void> {
   // A busy machine can seem to be down.
   const expected = { at, offline: true, lastsMs: 6000, notYet: /is not responding; start/ };
   await operator.change(`cluster ${line} --setup-only --data-dir ${at.dataDir}`, expected);
