@@ -32,7 +32,7 @@ const failOverAt = ({ node }: TestNode, request: object) =>
 
 const firstTerm = { role: "leader", timesLed: 1 };
 
-test("priority: a leader that is set to 0 hands over as soon as another node may lead", async () => {
+test("priority: a leader that is set to 0 hands over once another node may lead", async () => {
   const { nodes } = await three(0, 0);
   const [a, , c] = nodes;
   set(a, "0");
@@ -61,7 +61,7 @@ test.for(["filtered", "unreachable"] as const)(
   },
 );
 
-test("priority: nodes without a leader say why, and recover once a priority is raised", async () => {
+test("priority: nodes without a leader say why, until a priority is raised", async () => {
   const { cluster, nodes } = await three(0, 0);
   const [a, b] = nodes;
   await cluster.kill(a);
@@ -85,7 +85,7 @@ test.for([
   expect(problemsOf(members as never).join("\n")).toMatch(expected);
 });
 
-test("priority: a node with 0 can found a group, and provide the data for its recovery", async () => {
+test("priority: a node with 0 can found a group, and provide a recovery's data", async () => {
   const cluster = new TestCluster();
   const founders = 2;
   const nodes = await Promise.all([

@@ -73,7 +73,8 @@ export async function checkLastingFault(
   }
   end();
   start?.();
-  const text = `while ${leader} ${what}${second === null ? "" : ` and ${second} is off`}, ${others[1]}`;
+  const also = second === null ? "" : ` and ${second} is off`;
+  const text = `while ${leader} ${what}${also}, ${others[1]}`;
   if (reply !== "OK") return [`${text} answers a write with ${reply}`];
   note(`${text} executes every write that is sent after ${failedMs} ms`);
   return [];

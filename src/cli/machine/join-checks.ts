@@ -73,7 +73,8 @@ export function requirePlace(
   // etcd adds no member while a voter is dead, so of two dead ones, neither can be replaced.
   if (dead !== undefined && old?.isVoter && !old.isMemberUp)
     mismatch(
-      `${dead.address} is not responding; start it, or run \`strongroom cluster remove ${dead.address}\``,
+      `${dead.address} is not responding; start it, or run ` +
+        `\`strongroom cluster remove ${dead.address}\``,
     );
   if (dead !== undefined) mismatch(`${dead.address} is not responding; start or replace it first`);
   // A live voter stays until the new node has copied its data.

@@ -31,7 +31,7 @@ async function prepare(host: Host, program: string, parts: BackupCheckParts): Pr
   if ((command === "init" || command === "recover") && host.settings["replica-priority"] === 0)
     throw new StrongroomError(
       "CONFIG_INVALID",
-      `replica-priority is 0, but after \`cluster ${command}\`, only this node can be the leader; ` +
+      `replica-priority is 0, but after \`cluster ${command}\`, only this node can lead; ` +
         "raise it until other machines have joined",
     );
   const decoded = token === undefined ? null : decodeToken(token);

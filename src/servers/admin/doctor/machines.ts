@@ -87,7 +87,9 @@ export function machineProblems(
       what: "a lockout has not finished, so a stolen machine may still reach the cluster's log",
       todo: "unless it is running, repeat `strongroom keys lockout --leaked KEK`",
     });
-  const freeing = `keep at least ${copies} nodes running and check their disks, so that they can trim it`;
+  const freeing =
+    `keep at least ${copies} nodes running, and check their disks, ` +
+    "so that they can trim the log";
   if (alarms.some(({ kind }) => kind === "NOSPACE"))
     found.push({ what: "the cluster's log is full, so all writes are refused", todo: freeing });
   else if (isAlmostFull)
