@@ -49,7 +49,7 @@ test("lifecycle: the procedures also work on a cluster that runs its own etcd", 
   tags: ["salvage", "openssl"],
   timeout,
 }, async () => {
-  const own = "own-etcd,steal-machine:follower,grow-to-five,shrink-to-three";
+  const own = "own-etcd,steal-machine:follower,grow-to-five,shrink-to-three:leader";
   const few = ["--seed", "1", "--steps", own];
   await requireNoFinding(sized(few, ["--histories", "own-etcd"]));
 });

@@ -27,6 +27,8 @@ const backoff = exponentialBackoff(100, 5000);
 /** The intervals between reads of the member list, while a command is waiting and afterwards. */
 const pausesMs = { busy: 200, idle: 1000 } as const;
 const successorCheckMs = 2000;
+/** A removed machine keeps its node for this long, because that may be answering the command. */
+const replyMs = 3000;
 
 export class MachineRun {
   readonly node: NodeProcess;
@@ -215,6 +217,7 @@ export class MachineRun {
       });
     if (panic.startsWith(panics.outdated)) host.update({ state: "outdated" });
     if (status !== null && (await member.isRemoved())) host.update({ state: "removed" });
+    if (host.file.state === "removed" && this.node.isReady) await keepAliveScheduler.delay(replyMs);
     const refusal = retirementOf(host);
     if (refusal !== null) throw refusal;
     const advice =

@@ -153,15 +153,33 @@ export class MemberList {
     if (!isChange(expected)) return expected;
     const endMs = this.clock.monotonicMs() + sendMsMax;
     await this.lock().catch(unreachable);
-    const step = decide(await this.examine());
+    const members = await this.examine();
+    const step = decide(members);
     if (this.clock.monotonicMs() > endMs)
       throw new StrongroomError("LOG_UNREACHABLE", "etcd responds too slowly");
-    // After a failure, the lock stays until it expires, because the change may still take effect.
-    if (isChange(step)) await this.send(step).catch(unreachable);
-    const compare = [{ key: lockKey, value: this.holder }];
-    const unlock = { compare, success: [{ kind: "delete", key: lockKey } as const] };
-    await this.channel.transact(unlock, timeoutMs).catch(unreachable);
+    const other = step.kind === "remove" ? this.endpointBeside(step.member, members) : undefined;
+    const commit = (channel: EtcdChannel) => this.commit(channel, step).catch(unreachable);
+    await (other === undefined
+      ? commit(this.channel)
+      : atMember(this.channel.servers, other, commit));
     return step;
+  }
+
+  /** A member stops as soon as it is removed, so it could neither reply nor release the lock. */
+  private endpointBeside(removed: ListedMember, members: readonly ExaminedMember[]) {
+    const others = members.filter(
+      (one) => one.id !== removed.id && one.hasCaughtUp && !one.isLearner,
+    );
+    return this.channel.servers.endpoints.find((url) =>
+      others.some((one) => one.clientUrl === url),
+    );
+  }
+
+  /** After a failure, the lock stays until it expires, because the change may still take effect. */
+  private async commit(channel: EtcdChannel, step: JoinStep): Promise<void> {
+    if (isChange(step)) await this.send(channel, step);
+    const compare = [{ key: lockKey, value: this.holder }];
+    await channel.transact({ compare, success: [{ kind: "delete", key: lockKey }] }, timeoutMs);
   }
 
   private async lock(): Promise<void> {
@@ -178,11 +196,11 @@ export class MemberList {
       throw new StrongroomError("LOG_UNREACHABLE", "another change of members is in progress");
   }
 
-  private send(change: MemberChange): Promise<Buffer> {
+  private send(channel: EtcdChannel, change: MemberChange): Promise<Buffer> {
     const message = new MessageWriter();
     if (change.kind === "add") message.data(1, Buffer.from(change.peerUrl)).integer(2, 1);
     else message.wide(1, BigInt(`0x${change.member.id}`));
-    return this.channel.call(method[`${change.kind}Member`], message, timeoutMs);
+    return channel.call(method[`${change.kind}Member`], message, timeoutMs);
   }
 
   close(): void {
