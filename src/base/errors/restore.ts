@@ -132,7 +132,7 @@ export const restoreErrors = {
   RESTORE_WRITE_FAILED: {
     retryable: false,
     what: "the restored data cannot be written",
-    kept: "the backup is unchanged; unfinished files were removed, but a standby keeps its data",
+    kept: "the backup and a standby's data are intact, and unfinished files were removed",
     todo: "check the permissions and the free space at this path, and repeat the command",
   },
   RESTORE_INTERRUPTED: {

@@ -15,7 +15,7 @@ import { within } from "../../platform/objects/objects.ts";
 import { openObjectStore } from "../../platform/objects/open.ts";
 import type { MachineStatus } from "../../replica/api/machine-api.ts";
 import { storedPasswords } from "../../servers/redis/config/options.ts";
-import { hasRoom } from "../../storage/log/etcd/members/plan.ts";
+import { machinesMax } from "../../storage/log/etcd/members/plan.ts";
 import { bucketOptionsOf } from "../settings/bucket.ts";
 import type { Settings } from "../settings/resolve.ts";
 import { clusterFull } from "./member.ts";
@@ -67,7 +67,7 @@ export function requirePlace(
   const original = machines.find(({ nodeId }) => nodeId === data?.nodeId);
   if (original !== undefined && (original !== old || original.isNodeUp))
     mismatch(`the data directory is a copy of that of ${original.address}; use an empty one`);
-  if (!hasRoom(kept.map((one) => ({ isLearner: !one.isVoter, isUp: one.isMemberUp }))))
+  if (kept.length >= machinesMax)
     throw clusterFull(kept.find(({ isVoter, isMemberUp }) => !isVoter && !isMemberUp)?.address);
   const dead = kept.find(({ isVoter, isMemberUp }) => isVoter && !isMemberUp);
   // etcd adds no member while a voter is dead, so of two dead ones, neither can be replaced.

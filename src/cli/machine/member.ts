@@ -33,6 +33,9 @@ const quietMs = 6000;
 const progress: Partial<Record<JoinStep["kind"], string>> = {
   add: "this machine has been added, and cannot vote yet",
   "await-store": "copying the data, before the old machine is removed",
+  "await-room":
+    "waiting for two other machines to finish joining; if one of them is gone, run " +
+    "`strongroom cluster remove MACHINE`",
   "await-pair": "this machine will vote once another new machine has caught up",
 };
 
@@ -176,7 +179,8 @@ export class Member {
       if (own?.clientUrl) break;
       host.remove(folder);
       if (own !== undefined) return { "initial-cluster": initialCluster(members.map(addressOf)) };
-      await this.persist(() => this.advance(false));
+      const step = await this.persist(() => this.advance(false));
+      if (step === "await-room") await keepAliveTime.scheduler.delay(retryMs, this.signal);
     }
     throw lost;
   }

@@ -4,7 +4,7 @@
  * @module
  */
 import { describeTolerance, type MachineCondition } from "../../../replica/api/machine-api.ts";
-import { hasRoom, majorityOf, votersMin } from "../../../storage/log/etcd/members/plan.ts";
+import { machinesMax, majorityOf, votersMin } from "../../../storage/log/etcd/members/plan.ts";
 import type { EtcdReport, MachineReport } from "../client.ts";
 import type { Problem } from "./problem.ts";
 
@@ -22,14 +22,10 @@ export function failoverVerdict({ failoverProblem, toleratedFailures }: MachineR
 function problemOf({ address, isVoter, condition }: Machine, all: readonly Machine[]): Problem[] {
   const first = condition === "down" ? "" : "stop it, and ";
   const remove = `${first}run \`strongroom cluster remove ${address}\``;
-  const others = all
-    .filter((one) => one.address !== address)
-    .map((one) => ({
-      isLearner: !one.isVoter,
-      isUp: !["down", "not voting"].includes(one.condition),
-    }));
+  const others = all.filter((one) => one.address !== address);
   // No machine can join while another voter is dead.
-  const mayJoin = hasRoom(others) && others.every(({ isLearner, isUp }) => isLearner || isUp);
+  const isDead = (one: Machine) => one.isVoter && ["down", "not voting"].includes(one.condition);
+  const mayJoin = others.length < machinesMax && !others.some(isDead);
   const ifGone = isVoter && mayJoin ? replace(address) : remove;
   const texts: Record<MachineCondition, [what: string, todo: string] | null> = {
     up: null,

@@ -47,7 +47,8 @@ test.each([
   ["a replacement leaves the read replica alone", "A B C d", ofC, "add, promote n, remove c, done"],
   ["a read replica is replaced by another", "A B c D", ofC, "remove c, add, done"],
   ["an early vote does not end the copy", "A B C D N", { ...ofC, hasStore: false }, "await-store"],
-  ["a dead learner is named, but not removed", "A b c-", {}, "full c"],
+  ["a dead learner is named, but not removed", "A B c- D E", {}, "full c"],
+  ["a third learner waits for the first two", "A b c-", {}, "await-room"],
   ["a dead voter is removed first", "A B C-", ofC, "remove c, add, promote n, done"],
   ["a live voter is removed last", "A B C", ofC, "add, promote n, remove c, done"],
   [

@@ -45,7 +45,7 @@ export type MemberChange =
 
 export type JoinStep =
   | MemberChange
-  | { readonly kind: "done" | "removed" | "catch-up" | "await-store" | "await-pair" }
+  | { readonly kind: "done" | "removed" | "catch-up" | "await-store" | "await-pair" | "await-room" }
   | { readonly kind: "full"; readonly deadLearner: ListedMember | undefined };
 
 /**
@@ -61,24 +61,20 @@ export function isSpare(members: readonly ExaminedMember[], one: ExaminedMember)
   return working.length >= majorityOf(voters.length);
 }
 
-/** True if one more machine may join. Running learners make room once they have been promoted. */
-export function hasRoom(members: readonly Pick<ExaminedMember, "isLearner" | "isUp">[]): boolean {
-  const learners = members.filter(({ isLearner }) => isLearner);
-  const isBlocked = learners.length >= learnersMax && learners.some(({ isUp }) => !isUp);
-  return members.length < machinesMax && !isBlocked;
-}
-
 export function nextJoinStep(members: readonly ExaminedMember[], joiner: Joiner): JoinStep {
   const old = members.find(({ id }) => id === joiner.replaces);
   const kept = members.filter((one) => one !== old);
   const own = kept.find(({ peerUrl }) => peerUrl === joiner.peerUrl);
   if (own === undefined && joiner.wasAdded) return { kind: "removed" };
-  if (own === undefined && !hasRoom(kept))
+  if (own === undefined && kept.length >= machinesMax)
     return { kind: "full", deadLearner: kept.find(({ isLearner, isUp }) => isLearner && !isUp) };
   // etcd adds no member while a voter is dead.
   if (old !== undefined && (!old.isUp || old.isLearner || old.peerUrl === joiner.peerUrl))
     return { kind: "remove", member: old };
-  if (own === undefined) return { kind: "add", peerUrl: joiner.peerUrl };
+  if (own === undefined) {
+    const hasRoom = kept.filter(({ isLearner }) => isLearner).length < learnersMax;
+    return hasRoom ? { kind: "add", peerUrl: joiner.peerUrl } : { kind: "await-room" };
+  }
   if (own.isLearner && !own.hasCaughtUp) return { kind: "catch-up" };
   if (old === undefined) return nextPromotion(kept, own);
   if (!joiner.hasStore) return { kind: "await-store" };
