@@ -11,6 +11,8 @@ import type { ControlState } from "./state.ts";
 
 /** True if both documents have the same bytes. */
 export function sameDocument(one: KeyringFileDocument, other: KeyringFileDocument): boolean {
+  // The text of a keyring with a thousand keys takes milliseconds to build.
+  if (one.appliedIndex !== other.appliedIndex) return false;
   return keyringFileText(one, null) === keyringFileText(other, null);
 }
 

@@ -23,7 +23,7 @@ function leaderOf(diesDuring: "listing" | "call"): KeyFiles {
     if (step === diesDuring) other.alive = false;
     return result;
   };
-  const report = { featureLevelMax: 1, clean: false, counted: [{ surface: "record", count: 1 }] };
+  const report = { featureLevelMax: 1, counted: [{ surface: "record", count: 1 }] };
   const cluster = {
     self,
     members: [self, other],
@@ -43,7 +43,7 @@ test.each(["listing", "call"] as const)(
   "members: a node that dies during a %s counts",
   async (step) => {
     await expect(requireLevelAtMembers(leaderOf(step), 2)).rejects.toThrow("UPGRADE_REFUSED");
-    await expect(requireUnusedByMembers(leaderOf(step), 1)).rejects.toThrow("KEY_NODE_DOWN");
+    await expect(requireUnusedByMembers(leaderOf(step), [1])).rejects.toThrow("KEY_NODE_DOWN");
   },
 );
 
@@ -57,9 +57,9 @@ test.each([
     appliedIndex = Math.min(appliedIndex + 1, indexMax);
   };
   const counted = [{ surface: "record", count: 1 }];
-  const atNode = async () => ({ appliedIndex, clean: appliedIndex === 200, counted });
+  const atNode = async () => ({ appliedIndex, counted: appliedIndex === 200 ? [] : counted });
   Object.assign(leader.node, { scheduler: { delay }, peers: { atNode } });
-  const ended = requireUnusedByMembers(leader, 1).then(
+  const ended = requireUnusedByMembers(leader, [1]).then(
     () => "clean",
     ({ code }) => code,
   );
@@ -71,8 +71,7 @@ const ready = {
   appliedIndex: 200,
   featureLevelMax: 2,
   cluster: { heldKeys: [4], kekIds: ["new"], incapable: null },
-  clean: true,
-  counted: [{ surface: "store segment", count: 0 }],
+  counted: [],
 };
 
 /** A leader with two followers, of which `b` is ready for everything and `c` answers like this. */
@@ -96,7 +95,7 @@ function leaderWith(answer: object, isAlive = true): KeyFiles {
   return Object.assign(leader, { control: { keyringIndex: 200 } });
 }
 
-const has = (surface: string) => ({ clean: false, counted: [{ surface, count: 1 }] });
+const has = (surface: string) => ({ counted: [{ surface, count: 1 }] });
 const checks: [
   string,
   (leader: KeyFiles) => Promise<void>,
@@ -134,7 +133,7 @@ const checks: [
     [{ featureLevelMax: 1 }],
     true,
   ],
-  ["not use the key", (leader) => requireUnusedByMembers(leader, 1), [has("log entry")], true],
+  ["not use the key", (leader) => requireUnusedByMembers(leader, [1]), [has("log entry")], true],
 ];
 
 test.each(checks)("members: each must confirm to %s", async (_, check, unready, needsAll) => {

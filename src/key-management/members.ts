@@ -15,7 +15,7 @@ import { definePeerCall, longCallMsMax } from "../replica/api/peer-call.ts";
 import { statusCall } from "../replica/status.ts";
 import { liveOthers, type Member } from "../storage/log/cluster-log.ts";
 import type { KeyFiles } from "./key-files.ts";
-import { proofOf } from "./proof.ts";
+import { dataUnder } from "./proof.ts";
 
 /** Gives the other nodes five seconds, from the last progress of one that is catching up. */
 const memberRetries: RetryPolicy = {
@@ -37,18 +37,22 @@ function others({ cluster }: KeyFiles): Member[] {
 const statusAt = ({ node }: KeyFiles, member: Member) => node.peers.atNode(member, statusCall);
 
 /**
- * Counts what a node's files still contain under a key that is about to be retired. If only linked
- * files are left, a snapshot for a Redis replica gives way, so that the next attempt succeeds.
+ * Lists where a node's files still have data under keys that are about to be retired. If only
+ * linked files are left, a snapshot for a Redis replica gives way, so that the next attempt
+ * succeeds.
+ * @throws CONTROL_KEY_ACTIVE if the node has not applied the rotation yet.
  */
 export const proofCall = definePeerCall(
   "proof",
   { idempotent: true, timeoutMs: longCallMsMax },
-  async (replica: KeyFiles, keyId: number) => {
-    const proof = await proofOf(replica, keyId, "files");
-    const places = proof.counted.filter(({ count }) => count > 0).map(({ surface }) => surface);
+  async (replica: KeyFiles, keyIds: readonly number[]) => {
+    const active = keyIds.find((keyId) => replica.control.keys.get(keyId)?.state === "active");
+    if (active !== undefined) throw new StrongroomError("CONTROL_KEY_ACTIVE", `key ${active}`);
+    const counted = (await dataUnder(replica, keyIds)).surfaces.filter(({ count }) => count > 0);
+    const places = counted.map(({ surface }) => surface);
     const isOnlyLinked = places.includes("linked file") && !places.includes("store segment");
     if (isOnlyLinked) await replica.redisReplicas?.abortSnapshot();
-    return proof;
+    return { counted };
   },
 );
 
@@ -142,10 +146,8 @@ function requireAllMigrating(replica: KeyFiles): Promise<void> {
  */
 export async function requireEncryptedStores(replica: KeyFiles): Promise<void> {
   const left = async (member: Member): Promise<string | null> => {
-    const { counted } = await replica.node.peers.atNode(member, proofCall, 0);
-    const found = counted.find(
-      ({ surface, count }) => count > 0 && ["store segment", "linked file"].includes(surface),
-    );
+    const { counted } = await replica.node.peers.atNode(member, proofCall, [0]);
+    const found = counted.find(({ surface }) => ["store segment", "linked file"].includes(surface));
     if (found === undefined) return null;
     return `${found.count} unencrypted files are left: run keys rewrite 0 --wait there first`;
   };
@@ -228,18 +230,20 @@ export async function requireAllRunning(replica: KeyFiles): Promise<void> {
       throw new StrongroomError("KEY_NODE_DOWN", `node ${nodeId}, last seen at ${clientAddress}`);
 }
 
+export const describeKeys = (keyIds: readonly number[]): string =>
+  keyIds.length === 1 ? `key ${keyIds[0]}` : `one of the keys ${keyIds[0]} to ${keyIds.at(-1)}`;
+
 /**
- * Requires a proof from every node that its files contain no data under the key. A node that is
+ * Requires a proof from every node that its files contain no data under the keys. A node that is
  * down cannot provide one, and its disk may still hold such data.
  * @throws KEY_IN_USE, KEY_NODE_DOWN.
  */
-export async function requireUnusedByMembers(replica: KeyFiles, keyId: number): Promise<void> {
+export async function requireUnusedByMembers(replica: KeyFiles, keyIds: readonly number[]) {
   const { cluster, peers } = replica.node;
   if (cluster === null) return;
   const left = async (member: Member): Promise<string | null> => {
-    const { clean, counted } = await peers.atNode(member, proofCall, keyId);
-    const found = counted.find(({ count }) => count > 0);
-    return clean || found === undefined ? null : `${found.count} ${found.surface}(s)`;
+    const [found] = (await peers.atNode(member, proofCall, keyIds)).counted;
+    return found === undefined ? null : `${found.count} ${found.surface}(s)`;
   };
   // A follower learns with a short delay that the leader has deleted log entries.
   await retryWhileCatchingUp(replica, async () => {
@@ -248,7 +252,7 @@ export async function requireUnusedByMembers(replica: KeyFiles, keyId: number): 
     if (problem === null) return;
     throw new StrongroomError(
       "KEY_IN_USE",
-      `key ${keyId}, on node ${problem.nodeId}: ${problem.text}`,
+      `${describeKeys(keyIds)}, on node ${problem.nodeId}: ${problem.text}`,
     );
   });
 }

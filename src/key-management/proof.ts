@@ -28,23 +28,31 @@ const etcdFiles =
 const unknownBackup = "the backup that the database wrote earlier: this node runs without --backup";
 
 /**
+ * Counts the data that this node's files have under any of the keys.
+ * @throws CONTROL_KEY_UNKNOWN, CLUSTER_NOT_JOINED.
+ */
+export function dataUnder(replica: KeyFiles, keyIds: readonly number[]) {
+  // The rest of the replay, or a snapshot that is arriving, may add data under the keys.
+  replica.requireCaughtUp();
+  const unknown = keyIds.find((keyId) => keyId !== 0 && !replica.control.keys.has(keyId));
+  if (unknown !== undefined) throw new StrongroomError("CONTROL_KEY_UNKNOWN", `key ${unknown}`);
+  return evidenceOf(replica, keyIds);
+}
+
+/**
  * Counts the data that is left under a key, and signs the counts.
  * @throws CONTROL_KEY_UNKNOWN, CONTROL_NOT_BOOTSTRAPPED, CLUSTER_NOT_JOINED.
  */
 export async function proofOf(replica: KeyFiles, keyId: number, scope?: "files"): Promise<Proof> {
   const { macs, keeper, clock } = replica.node;
   const { control } = replica;
-  // The rest of the replay, or a snapshot that is arriving, may add data under the key.
-  replica.requireCaughtUp();
-  if (!control.keys.has(keyId) && keyId !== 0)
-    throw new StrongroomError("CONTROL_KEY_UNKNOWN", `key ${keyId}`);
+  const { surfaces: files, filesExamined } = await dataUnder(replica, [keyId]);
   const backup = (scope === "files" ? null : await replica.backup?.surfaces(keyId)) ?? [];
-  const { surfaces: files, filesExamined } = await evidenceOf(replica, keyId);
   const surfaces = [...files, ...backup];
   const row = control.keys.get(keyId);
   const signer = control.active("log");
   if (signer === null) throw new StrongroomError("CONTROL_NOT_BOOTSTRAPPED");
-  const wrappedKeys = await wrapSurfaces(replica, keyId);
+  const wrappedKeys = await copiesOf(replica, [keyId]);
   const retired = row?.state === "retired";
   const counted = [...surfaces, ...wrappedKeys];
   const body = {
@@ -95,23 +103,28 @@ export function verifyProof(proof: Proof, macs: MacSource): void {
     throw new StrongroomError("KEY_PROOF_INVALID", `key ${proof.keyId}`);
 }
 
-/** Counts the key's wrapped copies in every location that may hold one. */
-async function wrapSurfaces(replica: KeyFiles, keyId: number): Promise<ProofCount[]> {
+/** Counts the copies of the keys in every location that may hold one. It reads the whole log. */
+export async function copiesOf(
+  replica: KeyFiles,
+  keyIds: readonly number[],
+): Promise<ProofCount[]> {
   const { keeper, keystore } = replica.node;
   const { store } = replica;
-  const name = keyringKey(keyId);
-  const inKeyringFile = keeper.reread()?.keys.get(keyId)?.wrappedKeys ?? [];
+  const names = keyIds.map((keyId) => ({ table: controlTables.keyring, key: keyringKey(keyId) }));
+  const wanted = new Set(names.map(({ key }) => key.toString("hex")));
+  const document = keeper.reread();
+  const inKeyringFile = keyIds.flatMap((keyId) => document?.keys.get(keyId)?.wrappedKeys ?? []);
   const rows = [...store.controls()].filter(
-    ({ table, key }) => table === controlTables.keyring && key.equals(name),
+    ({ table, key }) => table === controlTables.keyring && wanted.has(key.toString("hex")),
   );
   const inRows = rows.flatMap(({ value }) => wrappedKeysOfRow(rowValue(value)));
-  const older = store.compactor.olderControls([{ table: controlTables.keyring, key: name }]);
-  const held = keystore.has(keyId) ? 1 : 0;
+  const older = store.compactor.olderControls(names);
+  const held = keyIds.filter((keyId) => keystore.has(keyId)).length;
   return [
     count("wrap in sidecar", inKeyringFile),
     count("wrap in control records", inRows),
     { surface: "segment with older control records", count: older.length, bytes: 0, files: [] },
-    count("wrap in log entries", await wrappedKeysInLog(replica, keyId)),
+    count("wrap in log entries", await wrappedKeysInLog(replica, new Set(keyIds))),
     { surface: "key in memory", count: held, bytes: 0, files: [] },
   ];
 }
@@ -126,7 +139,7 @@ function count(
 
 async function wrappedKeysInLog(
   replica: KeyFiles,
-  keyId: number,
+  keyIds: ReadonlySet<number>,
 ): Promise<{ bytes: Uint8Array }[]> {
   const found: { bytes: Uint8Array }[] = [];
   for await (const { entry } of confirmedEntries(replica)) {
@@ -134,11 +147,11 @@ async function wrappedKeysInLog(
     const bootstrap = bootstrapIn(entry);
     if (bootstrap !== null) {
       for (const key of [bootstrap.storage, bootstrap.log, bootstrap.index, bootstrap.peer])
-        if (key.keyId === keyId) found.push(...key.wrappedKeys);
+        if (keyIds.has(key.keyId)) found.push(...key.wrappedKeys);
     } else if (entry[entryHeaderBytes] === controlOpcodes.keyChange) {
       const body = splitTrailer(entry.subarray(entryHeaderBytes + 1))?.body;
       const change = body === undefined ? null : readChange(body);
-      if (change !== null && "wrappedKeys" in change && change.keyId === keyId)
+      if (change !== null && "wrappedKeys" in change && keyIds.has(change.keyId))
         found.push(...change.wrappedKeys);
     }
   }

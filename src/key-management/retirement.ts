@@ -16,13 +16,18 @@ import { evidenceOf } from "../replica/keystate/key-usage.ts";
 import { type ClearingDeps, purgeLog, purgeWrappedKeys } from "../replica/keystate/purge.ts";
 import { passGate } from "./gate.ts";
 import type { KeyFiles } from "./key-files.ts";
-import { flushMembers, requireAllRunning, requireUnusedByMembers } from "./members.ts";
+import {
+  describeKeys,
+  flushMembers,
+  requireAllRunning,
+  requireUnusedByMembers,
+} from "./members.ts";
 import { doneBefore, type KeyRequests } from "./requests.ts";
 
 /** The timeout is long, because the operation copies old segments and empties the log. */
 const retireMsMax = 600_000;
 /** Base backups and other key operations wait while one batch of keys is retired. */
-const batchMsMax = 10_000;
+const batchKeysMax = 100;
 
 /** Implements `KeyOperations.fence`. No later entry or new incarnation may use the key. */
 export function fence(requests: KeyRequests, request: RequestId, keyId: number): Promise<Applied> {
@@ -56,8 +61,8 @@ export async function retire(
     doneBefore("retire", keyId),
     async (id) => {
       const row = checkRetirable(replica, keyId);
-      if (row.state !== "retired") await prepare(replica, [row]);
-      const retired = await destroy(requests, id, row);
+      if (row.state !== "retired") await fenceUnused(requests, [row], () => id);
+      const retired = await destroy(requests, id, row.id);
       await purgeWrappedKeys(clearing(replica), [keyId]);
       await replica.backup?.requestBase();
       return retired;
@@ -71,7 +76,7 @@ export async function retire(
 
 /**
  * Retires the keys of an erasure or a restore, of which there may be thousands. Each batch shares
- * its purges, and the caller takes the base backup and publishes the keyring.
+ * its checks and purges, and the caller takes the base backup and publishes the keyring.
  * @param retired - Called for each key.
  * @throws the same errors as `retire`.
  */
@@ -82,20 +87,19 @@ export async function retireAll(
 ): Promise<void> {
   const { replica } = requests;
   const isLeft = (id: number) => (replica.control.keys.get(id)?.state ?? "retired") !== "retired";
+  const requestOf = (id: number) => requests.derived("erasure", "retire", id);
   const retireBatch = async (): Promise<void> => {
     requests.requireServing();
     replica.state.requireLeader();
     await passGate(replica);
-    const batch = keyIds.filter(isLeft);
+    const batch = keyIds.filter(isLeft).slice(0, batchKeysMax);
     const rows = batch.map((id) => checkRetirable(replica, id));
-    await prepare(replica, rows);
-    const endMs = replica.node.clock.monotonicMs() + batchMsMax;
+    await fenceUnused(requests, rows, requestOf);
     try {
-      for (const row of rows) {
-        await destroy(requests, requests.derived("erasure", "retire", row.id), row);
-        assert(!isLeft(row.id), "a retirement has had no effect");
-        retired(row.id);
-        if (replica.node.clock.monotonicMs() > endMs) break;
+      for (const { id } of rows) {
+        await destroy(requests, requestOf(id), id);
+        assert(!isLeft(id), "a retirement has had no effect");
+        retired(id);
       }
     } finally {
       const done = batch.filter((id) => !isLeft(id));
@@ -123,24 +127,38 @@ async function prepare(replica: KeyFiles, rows: readonly KeyRow[]): Promise<void
   if (rows.some(({ purpose }) => purpose === "log")) await purgeLog(clearing(replica));
 }
 
-/** Checks that nothing is left under the key, both before and after its fence, and retires it. */
-async function destroy(requests: KeyRequests, request: Buffer, row: KeyRow): Promise<Applied> {
+/**
+ * Checks that nothing is left under the keys, both before and after their fences.
+ * @param requestOf - The id of the request that retires a key.
+ */
+async function fenceUnused(
+  requests: KeyRequests,
+  rows: readonly KeyRow[],
+  requestOf: (keyId: number) => Buffer,
+): Promise<void> {
   const { replica } = requests;
-  if (row.state === "decrypt-only") {
-    await requireNothingLeft(replica, row.id);
-    await fenceNow(requests, requests.stepOf(request, "fence"), row.id);
-  }
-  if (row.state !== "retired") await requireNothingLeft(replica, row.id);
+  await prepare(replica, rows);
+  const unfenced = rows.filter(({ state }) => state === "decrypt-only").map(({ id }) => id);
+  await requireNothingLeft(replica, unfenced);
+  for (const id of unfenced) await fenceNow(requests, requests.stepOf(requestOf(id), "fence"), id);
+  await requireNothingLeft(
+    replica,
+    rows.map(({ id }) => id),
+  );
+}
+
+function destroy(requests: KeyRequests, request: Buffer, keyId: KeyRow["id"]): Promise<Applied> {
   return requests.entry({
     stamp: requests.stamp(request),
-    make: (stamp) => proposeChange({ kind: "retire", keyId: row.id }, stamp),
+    make: (stamp) => proposeChange({ kind: "retire", keyId }, stamp),
   });
 }
 
 /** @throws KEY_IN_USE. */
-async function requireNothingLeft(replica: KeyFiles, keyId: number): Promise<void> {
+async function requireNothingLeft(replica: KeyFiles, keyIds: readonly number[]): Promise<void> {
+  if (keyIds.length === 0) return;
   const find = async () =>
-    (await evidenceOf(replica, keyId)).surfaces.filter(({ count }) => count > 0);
+    (await evidenceOf(replica, keyIds)).surfaces.filter(({ count }) => count > 0);
   let left = await find();
   if (left.length === 1 && left[0].surface === "linked file") {
     await replica.backup?.releaseLinks();
@@ -148,14 +166,14 @@ async function requireNothingLeft(replica: KeyFiles, keyId: number): Promise<voi
     left = await find();
   }
   if (left.length === 0) {
-    await requireUnusedByMembers(replica, keyId);
+    await requireUnusedByMembers(replica, keyIds);
     return;
   }
   const places = left.map(({ surface, count, bytes, files }) => {
     const named = files.length === 0 ? "" : ` in ${files.slice(0, 3).join(", ")}`;
     return `${count} ${surface}${count === 1 ? "" : "s"} of ${bytes} bytes${named}`;
   });
-  throw new StrongroomError("KEY_IN_USE", `key ${keyId}: ${places.join("; ")}`);
+  throw new StrongroomError("KEY_IN_USE", `${describeKeys(keyIds)}: ${places.join("; ")}`);
 }
 
 /**

@@ -11,7 +11,7 @@ import { definePeerCall } from "../../replica/api/peer-call.ts";
 import { flushDeletions } from "../../replica/flush/deletions.ts";
 import type { CycleRow, NodeCounts } from "../../replica/shared/erasure-rows.ts";
 import { rewriting } from "../operations.ts";
-import { proofOf } from "../proof.ts";
+import { copiesOf, dataUnder } from "../proof.ts";
 import type { KeyRequests } from "../requests.ts";
 import { purgeRetiredKeys } from "../retirement.ts";
 import type { ErasureReplica } from "./erasure-replica.ts";
@@ -107,14 +107,12 @@ export const countCall = definePeerCall(
     await reach(replica, index);
     await purgeRetiredKeys(replica);
     await store.removed();
-    const found: Record<string, number> = {};
-    let filesExamined = 0;
-    for (const keyId of keys.filter((id) => replica.control.keys.has(id))) {
-      const proof = await proofOf(replica, keyId, "files");
-      filesExamined = Math.max(filesExamined, proof.filesExamined);
-      for (const { surface, count } of proof.counted)
-        found[surface] = (found[surface] ?? 0) + count;
-    }
+    const keyIds = keys.filter((id) => replica.control.keys.has(id));
+    const evidence = await dataUnder(replica, keyIds);
+    const counted = [...evidence.surfaces, ...(await copiesOf(replica, keyIds))];
+    const found = Object.fromEntries(counted.map(({ surface, count }) => [surface, count]));
+    // The keyring file is the additional one.
+    const filesExamined = evidence.filesExamined + 1;
     found["byte of segments with old tombstones"] = await store.compactor.clearTombstones(
       BigInt(commitTs),
     );

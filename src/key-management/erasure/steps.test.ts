@@ -332,3 +332,18 @@ test.each(["STORE_DISK_FULL", "KEY_IN_USE"])(
     ).rejects.toThrow(code);
   },
 );
+
+test("cycle: a node does not read its files and the log again for each old key", async () => {
+  const readsWith = async (rotations: number) => {
+    const { leader, follower } = await openPair();
+    await storeValue(leader, follower);
+    for (let n = 0; n < rotations; n++) await leader.keys.rotate(fresh(), "log", 0);
+    const listings = vi.spyOn(follower.replica.store, "files");
+    const logReads = vi.spyOn(follower.replica.log, "follow");
+    await certified(leader, await erase(leader, "k"));
+    const keys = [...follower.replica.control.keys.values()];
+    expect(keys.filter(({ state }) => state === "retired")).toHaveLength(rotations + 2);
+    return listings.mock.calls.length + logReads.mock.calls.length;
+  };
+  expect(await readsWith(20)).toBeLessThan((await readsWith(1)) + 10);
+});

@@ -8,7 +8,7 @@ test("evidence: it has every file under the key, and those whose key is unknown"
   const node = await openSingle();
   const { replica, disk } = node;
   const placesOf = async (keyId: number) => {
-    const { surfaces } = await evidenceOf(replica, keyId);
+    const { surfaces } = await evidenceOf(replica, [keyId]);
     return surfaces.filter(({ count }) => count > 0).map(({ surface }) => surface);
   };
   await storeValue(node);

@@ -104,20 +104,22 @@ function surfaceOf(
 }
 
 /**
- * Checks every store and log file for data under the key, reading one block of each store file. The
- * result lists all locations, including empty ones. Used when retiring a key and for the proof.
+ * Checks every store and log file for data under any of the keys, reading one block of each store
+ * file. The result lists all locations, including empty ones.
  */
 export async function evidenceOf(
   source: UsageSource & { readonly node: NodeFiles },
-  keyId: number,
+  keyIds: readonly number[],
 ): Promise<Evidence> {
   const { store, log } = source;
+  const wanted = new Set<number | null>(keyIds);
+  const isWanted = ({ keyId }: { readonly keyId: number | null }) => wanted.has(keyId);
   const files = await store.files();
   const linked = await linkedFiles(source.node);
   const under = (kind: string) =>
     surfaceOf(
       `store ${kind}`,
-      files.filter((file) => file.kind === kind && file.keyId === keyId),
+      files.filter((file) => file.kind === kind && isWanted(file)),
     );
   // A file without a readable key id may be under any key. New files and a temporary manifest are
   // excluded, because they are under the active key.
@@ -125,24 +127,21 @@ export async function evidenceOf(
     ({ keyId: of, kind, number }) =>
       of === null && !store.isNew(number) && !(kind === "temporary" && number === 0),
   );
-  const { storeRecords, storeBytes, logEntries, logBytes } = usageOf(source, keyId);
-  const inLog = log.usage().find((one) => one.keyId === keyId);
-  const records = { surface: "store record", count: storeRecords, bytes: storeBytes, files: [] };
-  const entries = { count: logEntries, bytes: logBytes, files: inLog?.files ?? [] };
-  const open = store.openKeyId === keyId ? 1 : 0;
+  const usage = [...usageOfAll(source).values()].filter(isWanted);
+  const sum = (field: keyof typeof none) => usage.reduce((all, one) => all + one[field], 0);
+  const logFiles = new Set(log.usage().flatMap((one) => (isWanted(one) ? one.files : [])));
+  const entries = { count: sum("logEntries"), bytes: sum("logBytes") };
+  const open = wanted.has(store.openKeyId) ? 1 : 0;
   return {
     surfaces: [
       under("segment"),
-      records,
+      { surface: "store record", count: sum("storeRecords"), bytes: sum("storeBytes"), files: [] },
       under("hint"),
       under("manifest"),
       surfaceOf("store file of an unknown key", unknown),
-      surfaceOf(
-        "linked file",
-        linked.filter((file) => file.keyId === keyId),
-      ),
+      surfaceOf("linked file", linked.filter(isWanted)),
       { surface: "pending flush", count: open, bytes: 0, files: [] },
-      { surface: "log entry", ...entries, files: entries.files.slice(0, filesNamedMax) },
+      { surface: "log entry", ...entries, files: [...logFiles].slice(0, filesNamedMax) },
     ],
     filesExamined: files.length + linked.length + log.fileCount,
   };

@@ -100,7 +100,7 @@ export class Protocols {
       [c.of(keyCalls).name, args],
       [`sqs.${c.of(["list", "accessKeys"])}`, args],
       [c.of(["status", "durable", "applied", "probe-keyring", "constructor"]), null],
-      ["proof", Number(edge(c))],
+      ["proof", [Number(edge(c))]],
       ["digest", { index: Number(edge(c)), range: { number: 0, count: 1 } }],
       ["register-writer", bytes],
       ["position", [position]],
