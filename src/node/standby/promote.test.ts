@@ -4,7 +4,13 @@
 // @module-tag slow
 import { expect, test, vi } from "vitest";
 import { recover, TestCluster } from "../../cluster/testing/nodes.ts";
-import { erase, shiftedClock, untilState } from "../../key-management/testing/erasing.ts";
+import {
+  certified,
+  erase,
+  eraseNow,
+  shiftedClock,
+  untilState,
+} from "../../key-management/testing/erasing.ts";
 import { throwBug } from "../../platform/testing/bug.ts";
 import { checkPowerCuts } from "../../platform/testing/durability.ts";
 import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
@@ -66,6 +72,32 @@ test("an older state needs consent, and does not undo a later erasure", async ()
   expect(await site.serving(({ run }) => run("mget", "n", "tenant:1"))).toBe(
     "*2\r\n$1\r\n1\r\n$-1\r\n",
   );
+});
+
+test("an older state does not silently undo an erasure that is no longer listed", async () => {
+  const { objects, node, site } = await twoSites();
+  await node.run("set", "tenant:1", "v");
+  await site.reach(node);
+  await site.stop();
+  await certified(node, await eraseNow(node, "tenant:"));
+  await replicaOf(node).backup?.prune(Date.now());
+  await node.node.close();
+  for (const name of objects.objects.keys())
+    if (name.includes("/data/")) await objects.delete(name);
+  await expect(site.promote("older-state")).rejects.toThrow("--accept unknown-erasures");
+  await site.promote("older-state", "unknown-erasures");
+});
+
+test("a deleted timeline does not hide its successor from a promotion", async () => {
+  const { objects, rig, node, site } = await twoSites();
+  await Promise.all([node.node.close(), site.stop()]);
+  const successor = await rig.open(await rig.restore());
+  await count(successor);
+  for (const { name } of await objects.list(`0/${site.status.timeline}/`))
+    await objects.delete(name);
+  await expect(site.promote("no-backup")).rejects.toThrow("STANDBY_NEWER_TIMELINE");
+  site.request = { timeline: successor.node.status().backup?.timeline };
+  await site.takeOverFrom(successor);
 });
 
 test("a standby whose destination is lost can still become a cluster", async () => {
@@ -255,7 +287,7 @@ test("a base backup that does not fit is not downloaded", async () => {
   await site.start().untilProblem("RESTORE_WRITE_FAILED");
   expect(site.disk.list("/data/downloaded")).toEqual([]);
   await expect(site.promote()).rejects.toThrow(/ENOSPC.*older-state/);
-  await site.promote("older-state");
+  await site.promote("older-state", "unknown-erasures");
 });
 
 test("a clock that is far ahead needs consent", async () => {

@@ -79,6 +79,19 @@ async function afterPrimary(standby: Standby, all: Timelines, first: Overview): 
   return standby.overview(all);
 }
 
+/**
+ * A backup lists an erasure only until its older base backups are gone, but a standby can outlast
+ * them. @throws RESTORE_DIFFERS.
+ */
+function checkErasuresListed({ base, reader }: Overview, index: number): void {
+  const oldest = base?.bases[0];
+  if (oldest === undefined || oldest.index <= index) return;
+  const text =
+    `the backup no longer lists the erasures before ${renderMs(oldest.timeMs)}, and the ` +
+    "standby's state is older, so erased keys may return";
+  deviate(reader.source, "unknown-erasures", text);
+}
+
 /** Applies the rest of the backup. @returns the erasures that it lists. */
 async function readToEnd(standby: Standby, request: PromoteRequest, { source }: RestoreDeps) {
   await using timelines = new Timelines(source);
@@ -87,7 +100,10 @@ async function readToEnd(standby: Standby, request: PromoteRequest, { source }: 
     const isWrong = !standby.hasWantedCopy || first.code === "STANDBY_OTHER_DATABASE";
     if (isWrong || request.expected.length > 0) throw first;
     // A wrong KEK is the better explanation.
-    await standby.open();
+    const { machine } = (await standby.open()).replica;
+    // The timeline may have been deleted because the database has continued in another one.
+    if (request.timeline === undefined && first.code.startsWith("BACKUP_"))
+      await standby.refuseNewerTimeline(machine.timeMs);
     const text =
       `${first.message}; without the backup, it is unknown whether the primary has stopped, ` +
       "and whether it has later writes or erasures";
@@ -110,6 +126,7 @@ async function readToEnd(standby: Standby, request: PromoteRequest, { source }: 
       `not match the backup's record of ${renderMs(content.timeMs)}: ${missed.message}`;
     deviate(source, "older-state", text);
   }
+  checkErasuresListed(overview, copy.index);
   return erasures;
 }
 
