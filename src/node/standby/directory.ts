@@ -47,7 +47,10 @@ function readMarker(disk: Disk, path: string): Marker | null {
   try {
     const marker = JSON.parse(disk.readFile(markerOf(path)).toString());
     const { copy, group, timeline } = Object(marker);
-    if ([copy, group].every(Number.isSafeInteger) && /^[0-9a-f]{32}$/.test(timeline)) return marker;
+    const isValid = [copy, group].every(Number.isSafeInteger) && /^[0-9a-f]{32}$/.test(timeline);
+    // With a wrong number, the real copy would be deleted as an unfinished one.
+    const copies = disk.list(`${path}/${folders.standby}`);
+    if (isValid && (copies.length === 0 || copies.includes(`${copy}`))) return marker;
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
   }

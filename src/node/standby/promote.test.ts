@@ -140,6 +140,15 @@ test("an unencrypted database in the place of the copy is not promoted", async (
   await expect(site.promote("no-backup")).rejects.toThrow("SIDECAR_TAMPERED");
 });
 
+test("a flipped bit in the marker does not delete the copy", async () => {
+  const { node, site } = await twoSites();
+  await Promise.all([node.node.close(), site.stop()]);
+  const marker = `${site.disk.readFile("/data/restoring")}`;
+  site.disk.replaceFile("/data/restoring", Buffer.from(marker.replace('"copy":1', '"copy":3')));
+  await expect(site.promote("no-backup")).rejects.toThrow("is corrupted");
+  expect(site.disk.list("/data/standby")).toEqual(["1"]);
+});
+
 /** Selects the operations on the marker, and a sample of the others. */
 function sample(every: number) {
   let seen = 0;
@@ -209,6 +218,7 @@ test.for([false, true])(
     if (isOnly) {
       await site.start().untilProblem("KEK_WRONG");
       await pause(2000);
+      await expect(site.promote()).rejects.toThrow("configure a current KEK");
       await site.promote("no-backup");
     } else {
       site.rig.keks = keks;

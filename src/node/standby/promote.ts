@@ -104,9 +104,10 @@ async function readToEnd(standby: Standby, request: PromoteRequest, { source }: 
     // The timeline may have been deleted because the database has continued in another one.
     if (request.timeline === undefined && first.code.startsWith("BACKUP_"))
       await standby.refuseNewerTimeline(machine.timeMs);
+    const advice = first.code === "KEK_WRONG" ? "; configure a current KEK if you have one" : "";
     const text =
-      `${first.message}; without the backup, it is unknown whether the primary has stopped, ` +
-      "and whether it has later writes or erasures";
+      `${first.message}${advice}; without the backup, it is unknown whether the primary has ` +
+      "stopped, and whether it has later writes or erasures";
     deviate(source, "no-backup", text);
     if (first.code !== "DESTINATION_UNREACHABLE") await standby.catchUp(Number.POSITIVE_INFINITY);
     return [];
