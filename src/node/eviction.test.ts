@@ -201,18 +201,49 @@ test("eviction: keys without an access time are ranked by their last write", asy
   expect(await left("hot", 300)).toBe(300);
 });
 
+/** Keeps encoded records out of the store. @returns a function that lets them in. */
+function holdFlushes(): () => void {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const { flush } = SegmentStore.prototype;
+  const slow = vi.spyOn(SegmentStore.prototype, "flush");
+  onTestFinished(() => {
+    resolve();
+    slow.mockRestore();
+  });
+  slow.mockImplementation(function (this: SegmentStore, ...args) {
+    return promise.then(() => flush.apply(this, args));
+  });
+  return resolve;
+}
+
+test.for(["lru", "lfu", "lrm", "random", "ttl"])(
+  "eviction: volatile-%s keeps a key that lost its expiry, while that change is being flushed",
+  async (order) => {
+    const options = { cacheBytes: 64 << 20, flushBytes: 1 << 20, flushIntervalMs: 3_600_000 };
+    const cache = await start(`volatile-${order}`, new MemoryDisk(), options);
+    const { run, fill, each, left, settled, limitTo, engine } = cache;
+    limitTo(0);
+    await fill("kept", 40, "EX", "1000");
+    await fill("other", 140, "EX", "9000");
+    await engine.checkpoint();
+    await each(40, (n) => (n < 20 ? run("persist", `kept${n}`) : run("set", `kept${n}`, value)));
+    const resolve = holdFlushes();
+    const flushed = engine.checkpoint();
+    await pause(50);
+    limitTo(100_000);
+    await settled(100_000);
+    resolve();
+    await flushed;
+    expect(await left("kept", 40)).toBe(40);
+  },
+);
+
 test("eviction: a slow flush does not cost the keys in use", async () => {
   const { run, fill, each, left, settled, engine } = await start("allkeys-lfu");
   await fill("hot", 20);
   await each(20, (n) => run("get", `hot${n}`));
   await engine.checkpoint();
-  const { promise, resolve } = Promise.withResolvers<void>();
-  const { flush } = SegmentStore.prototype;
-  const slow = vi.spyOn(SegmentStore.prototype, "flush");
-  onTestFinished(() => slow.mockRestore());
-  slow.mockImplementation(function (this: SegmentStore, ...args) {
-    return promise.then(() => flush.apply(this, args));
-  });
+  const resolve = holdFlushes();
   const filled = fill("cold", 250);
   await until(
     () =>
