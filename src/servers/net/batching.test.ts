@@ -118,6 +118,15 @@ test.each([0, 1])("batches: nor does client-side caching with OPTIN, at node %i"
   }
 });
 
+test.each([0, 1])("batches: a refused command uses up CLIENT CACHING, at node %i", async (node) => {
+  const group = await ServerGroup.open();
+  const client = await group.clientWith(node, "hello 3; client tracking on optout");
+  await client.call("set other 1; client caching no; get; get a");
+  await group.connect(0).call("set a 1");
+  await client.call("get other");
+  expect(client.pushes).toHaveLength(1);
+});
+
 const getScript = (key: string): string => `eval return(redis.call('get',KEYS[1])) 1 ${key}`;
 
 test.each([0, 1])("batches: nor do the scripts of a tracking client, at node %i", async (node) => {

@@ -204,7 +204,7 @@ test.each([0, 1, 2])(
   async (node) => {
     const group = await Group.open();
     const client = group.session(node);
-    await client("watch k");
+    await client("hello 3; client tracking on optin; watch k");
     const { engine } = group.nodes[0].node;
     const { exec: submit } = engine;
     engine.exec = (...all) => {
@@ -214,8 +214,15 @@ test.each([0, 1, 2])(
       void group.nodes[0].node.cluster?.resign();
       return outcome;
     };
-    expect(await client("multi; incr n; exec; incr n")).toBe("+OK +QUEUED *1 :1 :2");
+    const replies = await client("client caching yes; multi; incr n; get cached; exec; incr n");
+    expect(replies.replaceAll(" >2 $10 invalidate _", "")).toBe(
+      "+OK +OK +QUEUED +QUEUED *2 :1 _ :2",
+    );
     expect(await leaderOf(group.nodes)).toBe(group.nodes[1]);
+    await group.session(1)("set cached 1");
+    // The end of a relay makes its client drop the whole cache.
+    if (node === 0) expect(await client("get other")).toContain("cached");
+    else expect(replies).toMatch(/invalidate _$/);
   },
 );
 

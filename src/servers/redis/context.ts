@@ -75,8 +75,12 @@ export interface Session {
   transaction: Transaction | null;
   /** A relayed client has them on both nodes. See `connection/shared-watches.ts`. */
   watches: WatchToken[];
-  /** An EXEC with watches that has not been answered yet. */
-  watchedExec: { readonly transaction: Transaction; readonly watches: WatchToken[] } | null;
+  /** An EXEC with watches that has not been answered yet, with all that it needs to run again. */
+  watchedExec: {
+    readonly transaction: Transaction;
+    readonly watches: WatchToken[];
+    readonly caching: Tracking["caching"];
+  } | null;
   /** Set by READONLY, so that reads do not wait for a barrier. */
   localReads: boolean;
   /** The incarnation that led at the first PUBSUB after READONLY. */

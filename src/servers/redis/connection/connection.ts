@@ -351,7 +351,9 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
     const { session, server, wait } = this;
     const entry = server.table.byName("exec");
     if (session.watchedExec === null || wait.kind !== "order" || entry === null) return false;
-    Object.assign(session, session.watchedExec, { watchedExec: null });
+    const { transaction, watches, caching } = session.watchedExec;
+    Object.assign(session, { transaction, watches, watchedExec: null });
+    if (session.tracking !== null) session.tracking.caching = caching;
     this.refresh();
     entry.stats.calls--;
     const args = Args.of(server.table.renames.nameOf("exec"));

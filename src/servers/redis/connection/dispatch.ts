@@ -480,6 +480,7 @@ export class Dispatcher {
     const isExec = entry?.name === "exec";
     const text = isExec ? execRefusal(reason) : reason;
     failTransaction(client.session, isExec);
+    endCaching(client.session, entry?.name ?? "");
     if (isExec) this.refresh();
     this.server.countError(null, text);
     if (client.session.replies === "skip") client.session.replies = "on";

@@ -27,7 +27,8 @@ export const exec = command({
     if (transaction.aborted)
       throw new CommandError("EXECABORT Transaction discarded because of previous errors.");
     prepareExec(server, client, args);
-    if (watches.length > 0) session.watchedExec = { transaction, watches };
+    if (watches.length > 0)
+      session.watchedExec = { transaction, watches, caching: session.tracking?.caching ?? null };
     try {
       if (client.submitExec(transaction, watches) !== "waiting") return;
     } catch (error) {
