@@ -118,6 +118,19 @@ test.each([0, 1])("batches: nor does client-side caching with OPTIN, at node %i"
   }
 });
 
+test.each(["publish c m", "multi; spublish c m; exec", "multi; set a 1; publish c m; exec"])(
+  "batches: the messages of one do not hold up the node, with %s",
+  async (text) => {
+    const group = await ServerGroup.open();
+    const subscribe = text.includes("spublish") ? "ssubscribe c" : "psubscribe *";
+    const subscribers = await Promise.all(
+      Array.from({ length: 1000 }, () => group.clientWith(0, subscribe)),
+    );
+    expect(await entriesOf(group, group.connect(1), parse(text))).toBeGreaterThan(entriesMax);
+    expect(subscribers.filter(({ pushes }) => pushes.length !== pairs)).toEqual([]);
+  },
+);
+
 test.each([0, 1])("batches: a refused command uses up CLIENT CACHING, at node %i", async (node) => {
   const group = await ServerGroup.open();
   const client = await group.clientWith(node, "hello 3; client tracking on optout");

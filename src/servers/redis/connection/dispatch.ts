@@ -70,7 +70,13 @@ import { FastCommands } from "./fast-commands.ts";
 import { needsConfirmation } from "./login.ts";
 import type { LookAhead } from "./look-ahead.ts";
 import type { ConnectionMemory } from "./memory.ts";
-import { followsMessages, isPublish, isPublishingExec, isSubscribe } from "./message-commands.ts";
+import {
+  followsMessages,
+  isPublish,
+  isPublishingExec,
+  isSubscribe,
+  receiversOf,
+} from "./message-commands.ts";
 import { checkedAgain } from "./permissions.ts";
 import type { ReplyQueue, WaitingCommand } from "./reply-queue.ts";
 import { mayWaitLong, runRead } from "./run-read.ts";
@@ -201,7 +207,7 @@ export class Dispatcher {
 
   /** Counts writes as answered, and writes the replies that were waiting for them. */
   completed(count: number): void {
-    this.order.completed += count;
+    this.order.complete(count);
     if (this.client.session.watchedExec !== null) releaseExecWatches(this.client.session);
     if (this.order.waiting > 0) this.answerDue();
   }
@@ -427,6 +433,8 @@ export class Dispatcher {
   submitExec(transaction: Transaction, watches: WatchToken[]): WriteOutcome {
     const { client, order } = this;
     const commands = checkedAgain(this.server, client, transaction.commands);
+    for (const { outlivesClient, args } of transaction.publishes ? commands : [])
+      if (outlivesClient) order.receivers += receiversOf(this.server.pubsub, args);
     if (!transaction.writes && !order.idle)
       return this.deferTransaction(commands, transaction.bytes);
     let outcome: WriteOutcome | "refused" = "refused";
@@ -436,7 +444,7 @@ export class Dispatcher {
     } finally {
       order.endSubmission(outcome);
     }
-    if (transaction.local || watches.length > 0) client.awaitOrder();
+    if (transaction.local || watches.length > 0 || order.isFull) client.awaitOrder();
     return outcome;
   }
 
@@ -525,6 +533,7 @@ export class Dispatcher {
       if (pending !== null) client.awaitPromise(pending, false);
     } else {
       entry.stats.calls++;
+      if (publishes) order.receivers += receiversOf(server.pubsub, args);
       order.defer({ kind: "server", entry, args: copyArgs(args) }, args.totalBytes);
       this.boundDeferred();
     }

@@ -4,7 +4,7 @@
  * @module
  */
 import type { Args } from "../../../state/commands/args.ts";
-import { type Session, switchChannel, type TableEntry } from "../context.ts";
+import { type PubSub, type Session, switchChannel, type TableEntry } from "../context.ts";
 import { subscriptions } from "./session.ts";
 
 const joining = new Set(["subscribe", "psubscribe", "ssubscribe"]);
@@ -13,6 +13,13 @@ const leaving = new Set(["unsubscribe", "punsubscribe", "sunsubscribe", "reset",
 /** True for PUBLISH and SPUBLISH, which change neither the data nor the session. */
 export const isPublish = ({ name }: TableEntry): boolean =>
   name === "publish" || name === "spublish";
+
+/** An upper bound on this node's receivers of a PUBLISH or SPUBLISH with these arguments. */
+export function receiversOf(pubsub: PubSub, args: Args): number {
+  if (pubsub.isEmpty) return 0;
+  const channel = args.text(0);
+  return pubsub.receivers(channel) + pubsub.count("shardChannels", channel);
+}
 
 /** True for an EXEC that contains PUBLISH or a script. */
 export function isPublishingExec({ name }: TableEntry, { transaction }: Session): boolean {

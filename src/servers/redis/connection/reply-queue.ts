@@ -17,6 +17,8 @@ import { RecordedReply } from "./recorded-reply.ts";
 const deferredMax = 1024;
 /** No further commands run once the queued arguments reach this many bytes. */
 const deferredBytesMax = 64 * 1024;
+/** Nor once the pending messages have this many receivers, who are all served in one turn. */
+const receiversMax = 4096;
 
 /** A command that is deferred until its connection can run it. */
 export interface WaitingCommand {
@@ -63,6 +65,8 @@ export class ReplyQueue {
   completed = 0;
   /** Size of the arguments of the deferred commands, since the queue was last empty. */
   bytes = 0;
+  /** Receivers on this node of the pending messages, since all submissions were last answered. */
+  receivers = 0;
   readonly timer: ReadTimer;
   private deferred: Queued[] = [];
   private at = 0;
@@ -84,6 +88,11 @@ export class ReplyQueue {
     if (outcome === "waiting" || outcome === "refused") this.submitted--;
   }
 
+  complete(count: number): void {
+    this.completed += count;
+    if (this.isAnswered) this.receivers = 0;
+  }
+
   /** True if every submitted command has completed. */
   get isAnswered(): boolean {
     return this.submitted === this.completed;
@@ -99,7 +108,8 @@ export class ReplyQueue {
   }
 
   get isFull(): boolean {
-    return this.waiting >= deferredMax || this.bytes > deferredBytesMax;
+    const { waiting, bytes, receivers } = this;
+    return waiting >= deferredMax || bytes > deferredBytesMax || receivers > receiversMax;
   }
 
   /**
