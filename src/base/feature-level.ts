@@ -52,6 +52,8 @@ const featureLevels = {
   "undivided-slots": 4,
   /** RESTORE and FUNCTION RESTORE accept payloads of RDB version 15. */
   "rdb-version-15": 4,
+  /** An eviction names the keyspace of its victims, so it has no effect after a SWAPDB. */
+  "evicted-keyspace": 4,
 } as const;
 
 export type Feature = keyof typeof featureLevels;
@@ -80,6 +82,7 @@ const summaries: Readonly<Record<Feature, string>> = {
   "repeated-last-epoch": "safe handling of exhausted counters",
   "undivided-slots": "commands across slots after a cluster has shrunk to one group",
   "rdb-version-15": "RESTORE and MIGRATE from Redis 8.10",
+  "evicted-keyspace": "eviction that is safe while a script calls SWAPDB",
 };
 
 /** Describes the changes that a database at this level lacks. */

@@ -448,3 +448,25 @@ test("eviction: values of very different sizes neither empty nor overfill a cach
   const storedBytes = lengths.reduce((sum, reply) => sum + Number(reply.slice(1)), 0);
   expect(storedBytes / engine.statistics.dataSize().bytes).toBeCloseTo(1, 1);
 });
+
+test("eviction: a script that swaps databases costs no key without an expiry", async () => {
+  const { run, fill, left, limitTo, engine } = await start("volatile-ttl");
+  const swap = () => run("eval", "return redis.call('swapdb', 0, 1)", "0");
+  limitTo(0);
+  await fill("k", 50);
+  await swap();
+  await fill("k", 150, "EX", "1000");
+  await engine.checkpoint();
+  const { choose } = Victims.prototype;
+  using choosing = vi.spyOn(Victims.prototype, "choose");
+  // The swap is logged after the victims have been chosen, and ahead of their eviction.
+  const swapped = Promise.withResolvers<string>();
+  choosing.mockImplementationOnce(function (this: Victims, ...args) {
+    swapped.resolve(swap());
+    return choose.apply(this, args);
+  });
+  limitTo(100_000);
+  expect(await swapped.promise).toBe("+OK\r\n");
+  await until(() => engine.statistics.dataSize().bytes <= 100_000);
+  expect(await left("k", 50)).toBe(50);
+});

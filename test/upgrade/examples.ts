@@ -41,6 +41,7 @@ type WithoutExample =
   | "erased-watch-filter"
   | "checked-counters"
   | "repeated-last-epoch"
+  | "evicted-keyspace"
   | "undivided-slots";
 
 const table: Record<Exclude<Feature, WithoutExample>, Omit<Example, "feature">> = {

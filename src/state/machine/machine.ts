@@ -400,13 +400,16 @@ export class StateMachine {
     }
   }
 
-  /** A key is kept if it has changed since the entry at which the leader chose it for eviction. */
+  /** A key is kept if it has changed, or its database was swapped, since the leader chose it. */
   private evict(): void {
     const { reader, databases } = this;
     reader.arguments();
     const args = this.argumentsOf();
-    if (args.count === 0 || args.length(0) !== 8)
+    const length = args.count === 0 ? 0 : args.length(0);
+    const namesKeyspace = length === 12 && databases.has("evicted-keyspace");
+    if (length !== 8 && !namesKeyspace)
       throw new StrongroomError("FORMAT_RANGE", "an eviction without its log index");
+    if (namesKeyspace && args.bytes(0).readUInt32BE(8) !== databases.ids[reader.database]) return;
     const chosenAt = Number(args.bytes(0).readBigUInt64BE());
     const db = databases.database(reader.database);
     databases.beginCommand(false);
