@@ -19,6 +19,7 @@ import { loadPrimitives } from "../../platform/crypto/primitives.ts";
 import { withinAnswer } from "../../platform/objects/objects.ts";
 import { openObjectStore } from "../../platform/objects/open.ts";
 import { keepAliveScheduler, keepAliveTime } from "../../platform/process/scheduler.ts";
+import type { MemberFile } from "../../replica/api/machine-api.ts";
 import { ClusterKeys } from "../../storage/log/etcd/format/keys.ts";
 import { clientOf } from "../admin/target.ts";
 import { scanFile } from "../scan.ts";
@@ -66,13 +67,22 @@ async function withBackup<T>(
 const isOutage = (error: unknown): error is StrongroomError =>
   isStrongroomError(error) && error.code.startsWith("DESTINATION_");
 
-/** @throws RECOVERY_STILL_WRITING, KEK_*. */
-export async function requireSilentBackup(host: Host): Promise<void> {
-  const { file } = host;
+/** A survivor that was the leader completes the backup when the recovery stops it. */
+export const isSurvivor = (
+  { address, nodes }: Pick<MemberFile, "address" | "nodes">,
+  others: readonly string[],
+  nodeId: string,
+): boolean => [address, ...others].some((one) => nodes[one] === nodeId);
+
+/**
+ * @param survivors - The other machines on which the command runs.
+ * @throws RECOVERY_STILL_WRITING, KEK_*.
+ */
+export async function requireSilentBackup(host: Host, survivors: readonly string[] = []) {
   try {
     const writer = await withBackup(host, (reader, own) => {
       const isRival = ({ historyId, nodeId }: Author): boolean =>
-        historyId === own.historyId && nodeId !== file.nodes[file.address];
+        historyId === own.historyId && !isSurvivor(host.file, survivors, nodeId);
       host.say("checking that no other machine is writing the backup");
       return findRunningWriter(keepAliveTime, reader, isRival);
     });

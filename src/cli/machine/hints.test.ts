@@ -68,3 +68,9 @@ test("hints: the restore names the timeline that another node has found", () => 
   const error = withCommands(machine({ options: {} }), decodeError(encodeError(found)));
   expect((error as StrongroomError).explain()).toContain("--timeline ab12");
 });
+
+test("hints: an interrupted recovery is repeated only on the survivor that it has chosen", () => {
+  const file = { state: "salvage", voters: ["a:1", "b:1", "c:1", "d:1", "e:1"], learners: [] };
+  const host = machine({ options: { lost: "a,b,d" } }, file);
+  expect(commandsIn("RECOVERY_NOT_LOST", host)).toContain("cluster recover --lost a,b,d --yes");
+});

@@ -67,6 +67,20 @@ function restoreOrDiscard(machine: Machine, { timeline }: ErrorFacts): string {
   );
 }
 
+function withoutMajority(machine: Machine): string {
+  if (!mayHaveSurvivors(machine))
+    return `stop all other machines, and run ${commandWithLost(machine)}`;
+  if (machine.file.state === "salvage")
+    return (
+      "the recovery has already chosen this machine, so stop all others, including one on which " +
+      `this command is waiting, and run ${recoverCommand(machine)} only here`
+    );
+  return (
+    "name the lost machines in --lost, and run the command on each survivor; one that does not " +
+    "work must be stopped and named too"
+  );
+}
+
 const advice: Partial<Record<ErrorCode, (machine: Machine, facts: ErrorFacts) => string>> = {
   CONFIRMATION_MISSING: (machine) => `if that is acceptable, run ${recoverCommand(machine)}`,
   DATA_DIR_EMPTIED: (machine) =>
@@ -88,10 +102,7 @@ const advice: Partial<Record<ErrorCode, (machine: Machine, facts: ErrorFacts) =>
   RECOVERY_LATER_ENTRIES: discardEntries,
   RECOVERY_NOT_LOST: (machine) =>
     "if a majority works, no recovery is needed, so follow `strongroom cluster doctor`; " +
-    (mayHaveSurvivors(machine)
-      ? "otherwise, name the lost machines in --lost, and run the command on each survivor; one " +
-        "that does not work must be stopped and named too"
-      : `otherwise, stop all other machines, and run ${commandWithLost(machine)}`),
+    `otherwise, ${withoutMajority(machine)}`,
   RECOVERY_UNFINISHED: (machine) =>
     `run ${recoverCommand(machine)}; if the other machines have returned instead, run ` +
     rejoinCommand(machine),

@@ -89,7 +89,7 @@ async function check(
   const survivors = isRepeated(file, lost) ? [] : await requireLost(host, lost);
   confirmed(host.request.options, warning);
   if (isRepeated(file, lost)) return [];
-  if (file.voters.some((one) => one !== file.address)) await requireSilentBackup(host);
+  if (file.voters.some((one) => one !== file.address)) await requireSilentBackup(host, survivors);
   // An interrupted salvage may have put entries into the backup that are only in its copy of etcd.
   if (file.state !== "salvage" && survivors.length === 0) await requireCurrentData(host, parts);
   return survivors;

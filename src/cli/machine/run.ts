@@ -6,10 +6,8 @@
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { exponentialBackoff } from "../../base/retry.ts";
 import { abortable } from "../../base/timeout.ts";
-import { portsOf } from "../../cluster/machines/addresses.ts";
-import { supersedes } from "../../cluster/machines/successor.ts";
+import { isSuccessorAt } from "../../cluster/machines/successor.ts";
 import { GrpcError } from "../../platform/net/grpc.ts";
-import { certificateAt } from "../../platform/net/port-probe.ts";
 import { keepAliveScheduler, keepAliveTime } from "../../platform/process/scheduler.ts";
 import { Supervisor } from "../../platform/process/supervisor.ts";
 import { describeTolerance, isReadReplica, startsLog } from "../../replica/api/machine-api.ts";
@@ -131,9 +129,7 @@ export class MachineRun {
     const { host, node, signal } = this;
     const { voters, learners, address } = host.file;
     const ask = async (other: string): Promise<void> => {
-      const [, , ofMembers] = portsOf(other);
-      const certificate = await certificateAt(ofMembers);
-      if (signal.aborted || certificate === null || !supersedes(certificate, host)) return;
+      if (!(await isSuccessorAt(other, host)) || signal.aborted) return;
       // A clean shutdown would go on acknowledging writes while it completes the backup.
       node.running?.child.kill("SIGKILL");
       host.update({ state: "superseded" });

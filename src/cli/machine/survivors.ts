@@ -8,6 +8,7 @@
  */
 import { StrongroomError } from "../../base/errors.ts";
 import { waitUntil } from "../../base/wait-until.ts";
+import { isSuccessorAt } from "../../cluster/machines/successor.ts";
 import { positionExchange, positionReply } from "../../cluster/machines/vacancy.ts";
 import { askPort } from "../../platform/net/port-probe.ts";
 import { keepAliveScheduler, keepAliveTime } from "../../platform/process/scheduler.ts";
@@ -52,6 +53,9 @@ async function exchange(host: Host, own: Survivor, others: readonly string[]) {
       const { request, read } = positionExchange(secret, address, context.random);
       const indexes = read(await askPort(address, request));
       if (indexes !== null) heard.push({ address, stored: indexes[0], last: indexes[1] });
+      // It will never answer, and naming it as lost instead would create a second cluster.
+      else if (await isSuccessorAt(address, host))
+        throw new StrongroomError("RECOVERY_OTHER_SURVIVOR", `${address} has already recovered`);
     }
     return heard.length === others.length && answered >= others.length;
   });

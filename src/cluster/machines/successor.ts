@@ -9,7 +9,9 @@
  */
 import { createHmac, type X509Certificate } from "node:crypto";
 import { labels } from "../../base/labels.ts";
+import { certificateAt } from "../../platform/net/port-probe.ts";
 import type { MemberFile } from "../../replica/api/machine-api.ts";
+import { portsOf } from "./addresses.ts";
 
 const predecessorsMax = 16;
 
@@ -62,4 +64,11 @@ export function supersedes({ publicKey, subjectAltName }: X509Certificate, own: 
     .map((key) => proofOf(key, encoded))
     .slice(0, own.file.rollover?.trusted ? 2 : 1)
     .some((proof) => subjectAltName?.includes(proof));
+}
+
+/** True if the etcd member of the machine at this address responds with such a certificate. */
+export async function isSuccessorAt(address: string, own: Authority): Promise<boolean> {
+  const [, , ofMembers] = portsOf(address);
+  const certificate = await certificateAt(ofMembers);
+  return certificate !== null && supersedes(certificate, own);
 }

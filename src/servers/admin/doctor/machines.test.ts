@@ -57,6 +57,7 @@ test.each<[string, Situation, boolean, RegExp]>([
   ["one of five is dead", only("abcd"), true, /^machine e:6382 is down.*--replace e:6382/],
   ["two of five are dead", only("abc"), false, /d:6382, e:6382 are not.*remove d.*remove e/s],
   ["three of five are dead", { ...only("ab"), voting: "" }, false, /--lost c:6382,d:6382,e:6382 /],
+  ["one of five responds", { ...only("a"), voting: "" }, false, /Omit any machine that has surv/],
   ["three of five respond without a majority", { ...only("abc"), voting: "" }, false, /them$/],
   ["the log is growing", { usedBytes: 45 }, true, /size at which writes stop/],
   ["the log is full", { alarms: [{ member: "a-6382", kind: "NOSPACE" }] }, false, /is full/],

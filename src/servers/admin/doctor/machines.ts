@@ -56,11 +56,18 @@ function lostMajority(machines: readonly Machine[]): Problem {
   const couldVote = down.length < machines.length - 1 && left.length >= majorityOf(voters.length);
   if (down.length === 0 || couldVote)
     return { what, todo: "start all machines, read their logs, and check the ports between them" };
+  // A machine that has started without a majority does not respond either.
+  const ofSurvivors =
+    machines.length > votersMin
+      ? ". Omit any machine that has survived, even if it does not respond, and run the command " +
+        "on each survivor"
+      : "";
   return {
     what: `${what} (no response from ${down.join(", ")})`,
     todo:
       "start those machines, and check the network. Only if they are permanently gone, run " +
-      `\`strongroom cluster recover --lost ${down.join()} --yes\` with the settings of \`serve\``,
+      `\`strongroom cluster recover --lost ${down.join()} --yes\` with the settings of \`serve\`` +
+      ofSurvivors,
   };
 }
 
