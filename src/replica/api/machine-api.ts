@@ -197,7 +197,7 @@ export function faultToleranceOf(
   if (spareVotes < 1) {
     const needed = voters.length < votersMin ? machines : voters;
     const down = needed.filter((one) => !one.isMemberUp).map(({ address }) => address);
-    if (down.length === 0) return noTolerance("the new machines are still catching up");
+    if (down.length === 0) return noTolerance(`fewer than ${votersMin} of its machines vote`);
     const subject = down.length === 1 ? `machine ${down[0]} is` : `machines ${down.join(", ")} are`;
     return noTolerance(`${subject} not responding`);
   }
