@@ -1,10 +1,10 @@
 // Goal: a member that starts on a completely full disk says why it waits, and joins once there is
-// space.
+// space. Writes wait only briefly for space in the shared log.
 // Method: whole nodes on a shared log in memory, one of them on a disk without a free byte.
 // @module-tag virtual-time
 
 import { expect, test } from "vitest";
-import { until } from "../platform/testing/wait.ts";
+import { pause, until } from "../platform/testing/wait.ts";
 import { closeAll, hashOf, inStep, TestCluster } from "./testing/nodes.ts";
 
 test.for([
@@ -27,4 +27,21 @@ test.for([
   await inStep(nodes);
   expect(hashOf(nodes.at(-1)!)).toBe(hashOf(nodes[0]));
   await closeAll(nodes);
+});
+
+test("full log: writes wait for 5 seconds, and then fail until there is space", async () => {
+  const cluster = new TestCluster();
+  const { node, run } = await cluster.open("a");
+  await run("set", "k", "v");
+  const [{ space }] = cluster.group.members;
+  space.roomBytes = 0;
+  await pause(4800);
+  expect([node.engine.busy, await run("exists", "k")]).toEqual([true, ":1\r\n"]);
+  await pause(500);
+  expect(node.engine.busy).toBe(false);
+  expect(await run("set", "k", "w")).toContain("[LOG_ETCD_SPACE]");
+  space.roomBytes = Number.POSITIVE_INFINITY;
+  await pause(200);
+  expect(await run("append", "k", "!")).toBe(":2\r\n");
+  await node.close();
 });

@@ -56,6 +56,27 @@ test("a promotion does not wait if the standby has seen the primary fall silent"
   await promoted.node.close();
 });
 
+test("a primary that returns after a promotion keeps its own data and backup", async () => {
+  const { objects, rig, disk, node, site } = await twoSites();
+  objects.fault = () => "down";
+  await node.run("incr", "n");
+  await site.promote();
+  await node.node.close();
+  objects.fault = () => null;
+  const promoted = await rig.open(site.disk);
+  await count(promoted, 3);
+  const returned = await rig.open(disk);
+  await count(returned);
+  await count(promoted);
+  const sites = [returned, promoted];
+  expect(await Promise.all(sites.map(counter))).toEqual([3, 5]);
+  for (const [n, { node }] of sites.entries()) {
+    const timelines = [`${node.status().backup?.timeline}`];
+    await node.close();
+    expect(await rig.restored({ timelines }, counter)).toBe([3, 5][n]);
+  }
+});
+
 test("an older state needs consent, and does not undo a later erasure", async () => {
   const { objects, node, site } = await twoSites();
   await node.run("set", "tenant:1", "v");

@@ -1,9 +1,9 @@
 // Goal: a node that is cut off leaves no client waiting for events that it cannot see, even if no
-// write is pending. A shorter outage and a full etcd close nobody.
+// write is pending. A shorter outage, a handover and a full etcd close nobody.
 // Method: three whole nodes in memory.
 // @module-tag virtual-time
 // @module-tag slow
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { replicaOf } from "../../backup/write/testing/rig.ts";
 import { pause, until } from "../../platform/testing/wait.ts";
 import { ServerGroup } from "./testing/server-group.ts";
@@ -45,6 +45,45 @@ test("cut off: so does a follower that reaches only etcd", async () => {
   await pause(7000);
   expect(closed()).toBe("111100");
 });
+
+test("cut off: the end of a link ends caches, waits, and commands in flight", async () => {
+  const { group, clients, popped } = await waitingAt(1);
+  const unused = group.connect(1);
+  await unused.call("pubsub numpat");
+  group.isolate(1);
+  const replies = Promise.all([clients[5].call("incr n"), unused.call("incr n")]);
+  await pause(4100);
+  expect([clients[0].pushes[0], clients[0].destroyed]).toEqual(["invalidate", false]);
+  expect(await group.connect(0).call("rpush jobs 1; llen jobs")).toBe("1 1");
+  expect([await popped, await replies]).toEqual(["closed", ["closed", "CLUSTERDOWN"]]);
+});
+
+test.each([0, 1])("cut off: a write in doubt closes the blocked clients at %i", async (node) => {
+  const { group, clients, closed, answer } = await waitingAt(node);
+  onTestFinished(() => answer(true));
+  group.cluster.group.answers = false;
+  void clients[5].call("incr n");
+  await pause(4500);
+  expect(closed()).toBe("000000");
+  await pause(1000);
+  expect(closed()).toBe("000101");
+});
+
+test.each([0, 1, 2])(
+  "handover: node %i drops caches, and keeps the time of waits",
+  async (node) => {
+    const { group, clients, closed } = await waitingAt(node);
+    const beginMs = performance.now();
+    const waits = ["blpop empty 3", "xread block 3000 streams empty $"].map(async (command) => {
+      const reply = await group.connect(node).call(command);
+      return `${reply} after ${Math.round((performance.now() - beginMs) / 1000)} s`;
+    });
+    await pause(2000);
+    await group.handOver(1);
+    expect(await Promise.all(waits)).toEqual(["null after 3 s", "null after 3 s"]);
+    expect([clients[0].pushes[0], closed()]).toEqual(["invalidate", "000000"]);
+  },
+);
 
 test.each([0, 1])("cut off: caches at node %i end with the leader's lease", async (node) => {
   const { clients, popped, closed, answer, group } = await waitingAt(node);

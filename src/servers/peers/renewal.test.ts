@@ -166,3 +166,11 @@ test("link: it outlasts a message that takes long to arrive", async () => {
   below(receiving).resume();
   await echo();
 });
+
+test("link: it ends after 4 to 5 seconds of silence", () => {
+  link.isExcused = () => false;
+  vi.advanceTimersByTime(4000);
+  expect(link.lost).toBe(false);
+  vi.advanceTimersByTime(1000);
+  expect(link.lost).toBe(true);
+});

@@ -357,6 +357,16 @@ test("long polling: of many simultaneous receives, only one writes for a message
   await Promise.all(polls);
 });
 
+test("long polling: a poll that continues after a handover keeps its time", async () => {
+  await sqs.create("empty");
+  const beginMs = performance.now();
+  const poll = sqs.bodies("empty", { WaitTimeSeconds: 5 });
+  await pause(3000);
+  sqs.service.endWaits();
+  expect(await poll).toEqual([]);
+  expect(Math.round((performance.now() - beginMs) / 1000)).toBe(5);
+});
+
 test("long polling: the end of a delay or of a timeout wakes a receive", async () => {
   await sqs.create("timed");
   await sqs.send("timed", "m", { DelaySeconds: 1 });
