@@ -58,7 +58,9 @@ async function step(node: TestNode, oracle: Oracle, random: () => number): Promi
       ["pair:a", value],
       ["pair:b", value],
     ]);
-    reply = await node.exec(["set", "pair:a", value], ["set", "pair:b", value]);
+    const script = "redis.call('set', 'pair:a', ARGV[1]) redis.call('set', 'pair:b', ARGV[1])";
+    if (kind < 0.95) reply = await node.run("eval", script, "0", value);
+    else reply = await node.exec(["set", "pair:a", value], ["set", "pair:b", value]);
   }
   if (reply.startsWith("-")) return false;
   oracle.take(oracle.after());
