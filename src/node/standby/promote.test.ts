@@ -331,3 +331,26 @@ test("a clock that is far ahead needs consent", async () => {
   shift.ms = 34 * 86_400_000;
   await site.promote();
 });
+
+test("a site that is lost under load leaves whole transactions and scripts", async () => {
+  const { objects, node, site } = await twoSites();
+  await site.stop();
+  const script = "redis.call('incr', 'n') redis.call('incr', 'twin')";
+  let remains = new Map<string, Buffer>();
+  for (let round = 0; round < 40; round++) {
+    await node.exec(["incr", "n"], ["incr", "twin"]);
+    await node.run("eval", script, "0");
+    await pause(100);
+    if (round === 30) remains = new Map(objects.objects);
+  }
+  const survivor = new SecondSite(remains);
+  survivor.disk = site.disk;
+  await survivor.promote();
+  const [n, twin] = await survivor.serving(async (promoted) => [
+    await counter(promoted),
+    await promoted.run("incrby", "twin", "1"),
+  ]);
+  expect(twin).toBe(`:${n}\r\n`);
+  expect(n).toBeGreaterThan(40);
+  expect(n).toBeLessThan(await counter(node));
+});
