@@ -233,6 +233,18 @@ test.each(["publish news", "eval redis.call('publish','news',ARGV[1]) 0"])(
   },
 );
 
+test("messages: a backlog for a slow follower delays scripts for only a second", async () => {
+  const group = await ServerGroup.open();
+  const subscriber = await group.clientWith(1, "subscribe news");
+  group.links.delayMs = () => 200;
+  const script = "eval redis.call('publish','news',string.rep('x',100000)) 0";
+  await group.connect(0).call(Array(80).fill(script).join("; "));
+  const beginMs = performance.now();
+  await group.connect(0).call("eval redis.call('set','lock','1') 0");
+  expect(performance.now() - beginMs).toBeLessThan(1300);
+  expect([await subscriber.call("ping"), subscriber.pushes.length]).toEqual(["pong ", 80]);
+});
+
 test("messages: a follower that accepts nothing delays them for only a second", async () => {
   const { tookMs, reply } = await flood((group) => void pause(2500).then(group.isolate(1)));
   expect(tookMs).toBeLessThan(1300);

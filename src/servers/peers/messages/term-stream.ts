@@ -4,8 +4,8 @@
  * that are still finishing the previous one. `group-messages.ts` describes the whole design.
  *
  * A follower learns of every message from its first one on, or its stream is closed. Hazard: a slow
- * follower must neither fill this node's memory nor stop the publishers. They wait for it only
- * while it makes progress, and writes that were already accepted cannot wait at all. A full queue
+ * follower must neither fill this node's memory nor stop the publishers. They wait for it for a
+ * second at a time, and writes that were already accepted cannot wait at all. A full queue
  * therefore omits the messages of busy channels, and the follower disconnects their subscribers.
  * @module
  */
@@ -20,8 +20,8 @@ import { BatchWriter, feedTypes, frameOf, numberIn, setHead, thinOut } from "./f
 export const beginningMs = 5000;
 /** Publishers wait while more than this is queued for a follower. */
 const congestedBytes = 4 << 20;
-/** They no longer wait for a follower that has accepted nothing for this long. */
-const stallMsMax = 1000;
+/** They stop waiting after this time, because a burst can take minutes to cross a slow link. */
+const congestedMsMax = 1000;
 const confirmationRetryMs = 100;
 /** The limit on a queue, unless the node has so little memory that a lower one applies. */
 const queuedBytesMax = 256 << 20;
@@ -44,8 +44,8 @@ class Backlog {
 }
 
 class Reader extends Backlog implements StreamEvents {
-  /** When the follower last accepted a frame, on the monotonic clock. */
-  progressMs = 0;
+  /** Since when the queue has exceeded `congestedBytes`, on the monotonic clock, or null. */
+  congestedSinceMs: number | null = null;
   /** What has been added since the queue became full, or null if it has room. */
   overflow: { bytes: number; readonly channels: Map<string, number> } | null = null;
   readonly stream: PeerStream;
@@ -79,7 +79,7 @@ class Reader extends Backlog implements StreamEvents {
       stream.send(frames[count]);
     }
     frames.splice(0, count);
-    if (count > 0) this.progressMs = nowMs;
+    this.congestedSinceMs = this.bytes > congestedBytes ? (this.congestedSinceMs ?? nowMs) : null;
   }
 
   message(marker: Buffer): void {
@@ -137,8 +137,8 @@ export class TermStream {
 
   get isCongested(): boolean {
     if (this.writer.bytes > congestedBytes) return true;
-    for (const { bytes, progressMs } of this.readers)
-      if (bytes > congestedBytes && this.nowMs - progressMs < stallMsMax) return true;
+    for (const { congestedSinceMs } of this.readers)
+      if (congestedSinceMs !== null && this.nowMs - congestedSinceMs < congestedMsMax) return true;
     return false;
   }
 
