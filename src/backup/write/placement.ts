@@ -14,7 +14,7 @@
  */
 import { StrongroomError } from "../../base/errors.ts";
 import { writerEpochPrefix } from "../../formats/backup/names.ts";
-import { withinAnswer } from "../../platform/objects/objects.ts";
+import { requestTimeoutMs, withinAnswer } from "../../platform/objects/objects.ts";
 import { resignCall } from "../../replica/api/handover.ts";
 import { definePeerCall } from "../../replica/api/peer-call.ts";
 import type { BackupReplica } from "../backup-replica.ts";
@@ -35,14 +35,14 @@ const outageMsMax = 300_000;
  */
 type Holding = "holds" | "lacks" | "outage" | "abstains";
 
-async function holdingOf(replica: BackupReplica): Promise<Holding> {
+async function holdingOf(replica: BackupReplica, answerMs = viewMsMax): Promise<Holding> {
   const { node } = replica;
   const row = readTimelineRow(replica);
   if (node.destination === null || typeof row === "string") return "abstains";
   const { isAtThisAddress } = readLastWrite(replica);
   const timeline = { group: groupOf(node), timeline: row.timeline };
   const prefix = writerEpochPrefix(timeline, "keys", row.writerEpoch);
-  const keys = await withinAnswer(node.destination, viewMsMax, (objects, signal) =>
+  const keys = await withinAnswer(node.destination, answerMs, (objects, signal) =>
     objects.list(prefix, { signal, limit: 1 }),
   ).catch(orNull);
   if (keys === null) return isAtThisAddress ? "outage" : "abstains";
@@ -94,7 +94,9 @@ export function addPlacementJob(replica: BackupReplica): void {
   jobs.whileServing("backup-placement", { isDue }, async () => {
     dueMs = node.clock.monotonicMs() + failureMsMin;
     if (replica.machine.midEntry || typeof readTimelineRow(replica) === "string") return;
-    if ((await holdingOf(replica)) === "holds") return;
+    // The leader is as patient here as in its uploads. Otherwise, a destination that is often slow
+    // for all nodes would make each leader hand over before it has read the head of the timeline.
+    if ((await holdingOf(replica, requestTimeoutMs())) === "holds") return;
     const answers = await askOthers(replica, holdingCall, false);
     const holder = answers.find(({ answer }) => answer === "holds")?.member;
     if (holder === undefined || !state.isLeading) return;

@@ -12,8 +12,10 @@ import {
   untilWaiting,
 } from "../../cluster/testing/nodes.ts";
 import type { TestNode } from "../../node/testing/harness.ts";
+import { chooser } from "../../platform/testing/chooser.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
+import { runSeed } from "../../platform/testing/sized.ts";
 import { pause, until } from "../../platform/testing/wait.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
 import { timelinesIn } from "./testing/examine.ts";
@@ -431,6 +433,17 @@ test("destination: a leader resigns once a minute at most for one that cannot le
   await pause(150_000);
   const handovers = eventsOf(mistaken).filter((event) => event === "backup-handed-over");
   expect([handovers.length, await mistaken.run("set", "k", "2")]).toEqual([3, "+OK\r\n"]);
+});
+
+test("destination: a leader keeps its role if some requests of all nodes are slow", async () => {
+  const { cluster, destination, a, b, start } = await group();
+  const nodes = [a, b, await start("c")];
+  const random = chooser(runSeed());
+  destination.fault = () => pause(random() < 0.6 ? 8000 : 200).then(() => null);
+  cluster.depose();
+  await pause(120_000);
+  destination.fault = () => null;
+  expect(nodes.flatMap(eventsOf)).not.toContain("backup-handed-over");
 });
 
 test("destination: a leader keeps its role if all nodes have lost the timeline", async () => {
