@@ -5,6 +5,7 @@ import { cpSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { pause } from "../../src/platform/testing/wait.ts";
+import { hangingVolume } from "../support/hanging-volume.ts";
 import { searchableFiles } from "../support/inner-files.ts";
 import { startProgram } from "../support/program.ts";
 import { python } from "../support/python.ts";
@@ -92,6 +93,15 @@ async function promoted(server: Server) {
   expect((await command.ended).status, command.output).toBe(0);
   return command;
 }
+
+test("standby: a promotion gets past a directory that hangs", { tags: "fuse" }, async () => {
+  const { dataDir, kek } = new Server();
+  writeKek(kek);
+  const { volume, prefix } = hangingVolume();
+  const flags = ["--backup", `${volume}/backup`, "--kek", `file:${kek}`, "--data-dir", dataDir];
+  const promotion = startProgram(["backup", "restore", "--promote", ...flags], { prefix });
+  expect((await promotion.ended).output).toContain("STANDBY_NOT_FOUND");
+});
 
 test("standby: its systemd unit has the sandbox of the node's", () => {
   const [node, standby] = ["strongroom", "strongroom-standby"].map((name) =>

@@ -10,6 +10,7 @@ import type { ObjectStore } from "../../src/platform/objects/objects.ts";
 import { openObjectStore } from "../../src/platform/objects/open.ts";
 import { sized } from "../../src/platform/testing/sized.ts";
 import { until } from "../../src/platform/testing/wait.ts";
+import { hangingVolume } from "../support/hanging-volume.ts";
 import { startMinio } from "../support/minio.ts";
 import { Server, temporaryFolder } from "../support/server.ts";
 
@@ -113,11 +114,7 @@ test("backup: a bucket is close behind, and survives faults", { tags: "minio" },
 test("backup: a directory that hangs delays no start, reload or stop for long", {
   tags: "fuse",
 }, async () => {
-  // Nothing answers the requests of this file system, as if it were a hard NFS mount.
-  const mount = "mount -nic -t fuse -o fd=9,rootmode=40000,user_id=0,group_id=0 none";
-  const volume = temporaryFolder();
-  const script = `exec 9<>/dev/fuse && ${mount} "$0" && exec "$@"`;
-  const prefix = ["unshare", "--mount", "sh", "-c", script, volume];
+  const { volume, prefix } = hangingVolume();
   const server = await new Server({ prefix, flags: ["--backup", `${volume}/backup`] }).start();
   const client = await server.client();
   server.process?.signal("SIGHUP");

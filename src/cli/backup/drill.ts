@@ -15,15 +15,15 @@ import type { Session } from "./session.ts";
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
 
 /** @throws CONFIG_INVALID, RESTORE_TARGET_UNSAFE. */
-function workDirOf({ context: { disk }, options, settings, source }: Session): string {
+async function workDirOf(session: Session): Promise<string> {
+  const { options, settings } = session;
+  const { disk } = session.context;
   const given = (options.workDir as string | undefined) ?? tmpdir();
-  return whereUsable(given, () => {
-    const workDir = disk.realPath(given);
-    if (disk.status(workDir)?.kind !== "directory")
-      throw new StrongroomError("CONFIG_INVALID", `--work-dir: ${given} is not a directory`);
-    requireOutside(disk, workDir, [source.objects.url, ...dataDirOf(disk, settings)]);
-    return workDir;
-  });
+  const workDir = whereUsable(given, () => disk.realPath(given));
+  if (whereUsable(given, () => disk.status(workDir))?.kind !== "directory")
+    throw new StrongroomError("CONFIG_INVALID", `--work-dir: ${given} is not a directory`);
+  await requireOutside(session, workDir, dataDirOf(disk, settings));
+  return workDir;
 }
 
 function note({ context: { disk, clock }, settings, source }: Session, cuts: readonly Cut[]): void {
@@ -42,7 +42,7 @@ function note({ context: { disk, clock }, settings, source }: Session, cuts: rea
 export async function drillCommand(session: Session): Promise<number> {
   const { context, settings } = session;
   const { clock } = context;
-  const workDir = workDirOf(session);
+  const workDir = await workDirOf(session);
   const beganMs = clock.monotonicMs();
   // An erasure in a test copy must not fail the drills of the original.
   const cuts = await cutsOf(session, { apply: [], ignore: [], ignoresAll: true });

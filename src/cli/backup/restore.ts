@@ -3,17 +3,20 @@
  * @module
  */
 
+import { isAbsolute } from "node:path";
 import type { ErasureChoices } from "../../backup/read/erasures.ts";
 import { parseExpectedHead } from "../../backup/read/expected-head.ts";
 import { renderMs, type Target } from "../../backup/read/overview.ts";
 import { type Cut, planRestore } from "../../backup/read/plan.ts";
 import { headOf } from "../../backup/read/summary.ts";
+import { answerMsMax } from "../../backup/write/start.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
 import { formatSlots } from "../../base/slots.ts";
 import { checkFile, exportRdb } from "../../node/restore/export.ts";
 import { checkTarget, type RestoredGroup, restore } from "../../node/restore/restore.ts";
 import { whereUsable } from "../../platform/disk/path-errors.ts";
+import { locateDirectory } from "../../platform/objects/directory.ts";
 import { folders } from "../../replica/api/data-directory.ts";
 import { clockStepMsMax } from "../../replica/propose/clock-vote.ts";
 import { type Dialect, timedHashVersion } from "../../state/commands/rdb/timed-hash.ts";
@@ -127,11 +130,23 @@ export function partsOf({ settings, context, source, kekSet }: Session) {
   return { sizes, deps: { disk, clock, random, source, kekSet } };
 }
 
-/** @param others - Directories, or URLs, which match no path. @throws RESTORE_TARGET_UNSAFE. */
-export function requireOutside(disk: Disk, path: string, others: readonly string[]): void {
-  for (const other of others)
-    if (`${disk.realPath(path)}/`.startsWith(`${disk.realPath(other)}/`))
-      throw new StrongroomError("RESTORE_TARGET_UNSAFE", `${path} must be outside ${other}`);
+/**
+ * Checks that a path is outside the destination and these directories. Hazard: the destination may
+ * be a mount from a lost site, where a synchronous call would never return.
+ * @throws RESTORE_TARGET_UNSAFE, and the errors of `whereUsable`.
+ */
+export async function requireOutside(
+  { context: { disk }, source }: Session,
+  path: string,
+  others: readonly string[] = [],
+): Promise<void> {
+  const { url } = source.objects;
+  const destination = isAbsolute(url) ? [(await locateDirectory(url, answerMsMax)).path] : [];
+  whereUsable(path, () => {
+    for (const other of [...destination, ...others.map((one) => disk.realPath(one))])
+      if (`${disk.realPath(path)}/`.startsWith(`${other}/`))
+        throw new StrongroomError("RESTORE_TARGET_UNSAFE", `${path} must be outside ${other}`);
+  });
 }
 
 /** The node's data directory, if it is on this machine. */
@@ -182,11 +197,10 @@ export async function restoreCommand(session: Session): Promise<number> {
   const dataDir = options.dataDir as string | undefined;
   if (dataDir === undefined && options.plan === undefined)
     throw invalid("specify the new directory with --data-dir");
-  if (dataDir !== undefined)
-    whereUsable(dataDir, () => {
-      requireOutside(context.disk, dataDir, [source.objects.url]);
-      checkTarget(context.disk, dataDir);
-    });
+  if (dataDir !== undefined) {
+    await requireOutside(session, dataDir);
+    whereUsable(dataDir, () => checkTarget(context.disk, dataDir));
+  }
   const all = await cutsOf(session);
   if (dataDir === undefined) {
     const lines = () => [
@@ -237,10 +251,8 @@ export function printRestored(
 export async function exportCommand(session: Session): Promise<number> {
   const { context, options, settings, source } = session;
   const file = options.rdb as string;
-  whereUsable(file, () => {
-    requireOutside(context.disk, file, [source.objects.url, ...dataDirOf(context.disk, settings)]);
-    checkFile(context.disk, file);
-  });
+  await requireOutside(session, file, dataDirOf(context.disk, settings));
+  whereUsable(file, () => checkFile(context.disk, file));
   const cuts = await cutsOf(session);
   const { sizes, deps } = partsOf(session);
   const dialect = options.for as Dialect;

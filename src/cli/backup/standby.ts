@@ -7,7 +7,6 @@ import { renderMs } from "../../backup/read/overview.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { Follower, type StandbyStatus } from "../../node/standby/follow.ts";
 import { promote } from "../../node/standby/promote.ts";
-import { whereUsable } from "../../platform/disk/path-errors.ts";
 import { isFollowing, standbyPages } from "../../servers/admin/standby-pages.ts";
 import { openHealthPort } from "../serve/admin-port.ts";
 import { type Logger, openLogger } from "../serve/logger.ts";
@@ -21,13 +20,13 @@ const nextSteps = [
   "In a drill, start it without `backup`. See docs/operations/second-site.md.",
 ];
 
-function requestOf(session: Session) {
-  const { context, options, settings, source } = session;
+async function requestOf(session: Session) {
+  const { options, settings } = session;
   const { "data-dir": dataDir, "cluster-id": database } = settings;
   const [timeline, ...others] = listOf(options, "timeline");
   if (others.length > 0) throw new StrongroomError("STANDBY_SEVERAL_GROUPS", "several --timeline");
   if (timeline?.length < 8) throw new StrongroomError("BACKUP_TIMELINE_UNKNOWN", timeline);
-  whereUsable(dataDir, () => requireOutside(context.disk, dataDir, [source.objects.url]));
+  await requireOutside(session, dataDir);
   return { ...partsOf(session).sizes, dataDir, timeline, database };
 }
 
@@ -63,7 +62,7 @@ export async function followCommand(session: Session): Promise<number> {
   const warn = (text: string): void => logger.warn(text);
   session.stop.onHangup = () => warn("a standby ignores SIGHUP; restart it to change its settings");
   const source = { ...deps.source, warn, notify: warn };
-  const follower = new Follower(requestOf(session), { ...deps, source });
+  const follower = new Follower(await requestOf(session), { ...deps, source });
   const pages = () => standbyPages(follower.status);
   const health = await openHealthPort(settings, { pages, reasonIn: "the standby's log" });
   const timer = setInterval(reporterOf(logger, follower), reportEveryMs);
@@ -81,7 +80,7 @@ export async function followCommand(session: Session): Promise<number> {
 export async function promoteCommand(session: Session): Promise<number> {
   const { options } = session;
   const request = {
-    ...requestOf(session),
+    ...(await requestOf(session)),
     cluster: options.cluster === true,
     expected: listOf(options, "expect").map(parseExpectedHead),
     foreignErasures: erasureChoicesOf(options),
