@@ -94,7 +94,7 @@ export function addPlacementJob(replica: BackupReplica): void {
   jobs.whileServing("backup-placement", { isDue }, async () => {
     dueMs = node.clock.monotonicMs() + failureMsMin;
     if (replica.machine.midEntry || typeof readTimelineRow(replica) === "string") return;
-    // The leader is as patient here as in its uploads. Otherwise, a destination that is often slow
+    // The leader waits as long here as for an upload. Otherwise, a destination that is often slow
     // for all nodes would make each leader hand over before it has read the head of the timeline.
     if ((await holdingOf(replica, requestTimeoutMs())) === "holds") return;
     const answers = await askOthers(replica, holdingCall, false);
