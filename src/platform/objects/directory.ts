@@ -245,7 +245,7 @@ export class DirectoryObjects implements ObjectStore {
   list(prefix: string, options: ListOptions = {}): Promise<StoredObject[]> {
     const { after = "", limit = Number.POSITIVE_INFINITY } = options;
     const path = prefix.slice(0, prefix.lastIndexOf("/") + 1);
-    return this.#call(requestTimeoutMs(8 << 20), options, async (call) => {
+    return this.#call(requestTimeoutMs(), options, async (call) => {
       const progressed = (): void => {
         call.progressed();
         options.progressed?.();

@@ -253,6 +253,19 @@ test("directory: all that hang occupy only two of the process's threads", async 
   expect(await directory().list("")).toEqual([]);
 });
 
+test("directory: a listing that hangs fails after 20 seconds", {
+  tags: "virtual-time",
+}, async () => {
+  const answer = Promise.withResolvers<never>();
+  using _ = intercept(fs.promises, "realpath", () => answer.promise);
+  await Promise.all(["/dev", "/usr"].map((path) => locateDirectory(path, 10)));
+  const beganMs = Date.now();
+  const release = () => answer.reject(diskError("EIO", "realpath"));
+  const listing = directory().list("").finally(release);
+  await expect(listing).rejects.toThrow("no answer in time");
+  expect(Date.now() - beganMs).toBeLessThan(21_000);
+});
+
 test("objects: a call times out only without progress", { tags: "virtual-time" }, async () => {
   const list = (lastStepMs: number) =>
     within({ url: "/backup", ms: 100 }, async (_signal, progressed) => {
