@@ -130,6 +130,13 @@ export function oldKeys({ control }: ErasureReplica, sinceIndex: number): KeyRow
   );
 }
 
+/** The KEKs of these keys' rewraps. The history is bounded, and each retirement adds two events. */
+function rewrapKeks({ control }: ErasureReplica, keys: readonly number[]): string[] {
+  return [...control.history.events.values()]
+    .filter(({ kind, keyId }) => kind === "rewrap" && keys.includes(keyId))
+    .flatMap(({ detail }) => keksOfRewrap(detail));
+}
+
 const flush: Step = async (replica, cycle) => {
   const { machine, cluster } = replica;
   await requireAllRunning(replica);
@@ -138,13 +145,13 @@ const flush: Step = async (replica, cycle) => {
   if (cluster !== null) await purgeLog(clearing(replica));
   await atEveryNode(replica, flushCall, machine.appliedIndex);
   const holders = await withHolders(replica, cycle.holders);
-  const old = oldKeys(replica, cycle.sinceIndex);
+  const keys = oldKeys(replica, cycle.sinceIndex).map(({ id }) => id);
   // A KEK that a rotation has left out may have wrapped a key that is already retired.
   const wrapped = [...replica.control.keys.values()].flatMap(({ wrappedKeys }) => wrappedKeys);
   return {
     commitTs: String(lastCommitTs(replica)),
-    keys: old.map(({ id }) => id),
-    keks: [...new Set(wrapped.map(({ kekId }) => kekId))],
+    keys,
+    keks: [...new Set([...wrapped.map(({ kekId }) => kekId), ...rewrapKeks(replica, keys)])],
     holders,
   };
 };
@@ -176,7 +183,7 @@ const rewrite: Step = async (replica, { keys, commitTs }, progressed) => {
 };
 
 const retireKeys: Step = async (replica, cycle, progressed, requests) => {
-  const { control, machine, node } = replica;
+  const { machine, node } = replica;
   const { keys, commitTs } = cycle;
   // A node may have received an older store since the last step.
   await rewrite(replica, cycle, progressed, requests);
@@ -190,13 +197,7 @@ const retireKeys: Step = async (replica, cycle, progressed, requests) => {
   await replica.clusterRole.shareKeyring();
   const index = machine.appliedIndex;
   const nodes = await atEveryNode(replica, countCall, { index, keys, commitTs });
-  const rewraps = [...control.history.events.values()].filter(
-    ({ kind, keyId }) => kind === "rewrap" && keys.includes(keyId),
-  );
-  const keks = [
-    ...new Set([...cycle.keks, ...rewraps.flatMap(({ detail }) => keksOfRewrap(detail))]),
-  ];
-  return { nodes, keks };
+  return { nodes, keks: [...new Set([...cycle.keks, ...rewrapKeks(replica, keys)])] };
 };
 
 const backup: Step = async (replica, cycle) => ({ baseMs: await takeCleanBase(replica, cycle) });

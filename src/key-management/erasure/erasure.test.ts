@@ -263,6 +263,11 @@ test("blocked: a cycle waits for a KEK, and lists every KEK of the retired keys"
   kek.down = true;
   const id = await erase(node, "t:");
   expect(await untilBlocked(node, id, shift)).toMatch(/KEK_UNAVAILABLE/);
+  // The retirement of thousands of keys pushes the replacement out of the history.
+  const { events } = replicaOf(node).control.history;
+  vi.spyOn(events, "values").mockImplementation(() =>
+    Map.prototype.values.call(events).filter(({ kind }) => kind !== "rewrap"),
+  );
   kek.down = false;
   shift.ms += 5000;
   const [{ keksToDestroy }] = JSON.parse(await certified(node, id)).groups;
