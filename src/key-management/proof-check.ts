@@ -9,8 +9,10 @@ import { type Kek, moveToKeystore, unwrapAll, wrappedDeks } from "../control/dek
 import { readKeyringFile } from "../control/keeper.ts";
 import { verifyKeyringFile } from "../control/keyring-file.ts";
 import { macSource } from "../control/macs.ts";
+import { retryingAfterFirst } from "../crypto/kek/kek-retry.ts";
 import { Keystore } from "../crypto/keystore.ts";
 import type { Primitives } from "../platform/crypto/primitives.ts";
+import { keepAliveTime } from "../platform/process/scheduler.ts";
 import type { Proof } from "../replica/api/key-api.ts";
 import { verifyProof } from "./proof.ts";
 
@@ -52,7 +54,8 @@ export async function checkProof(
     throw new StrongroomError("KEY_PROOF_INVALID", "it belongs to another cluster");
   const keystore = new Keystore(deps.primitives);
   try {
-    moveToKeystore(await unwrapAll(wrappedDeks(keys), cluster, deps.keks), keystore);
+    const persist = retryingAfterFirst(keepAliveTime);
+    moveToKeystore(await unwrapAll(wrappedDeks(keys), cluster, deps.keks, persist), keystore);
     const macs = macSource(keystore, deps.primitives);
     verifyKeyringFile(read, macs);
     verifyProof(proof, macs);

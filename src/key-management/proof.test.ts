@@ -1,9 +1,13 @@
 // Goal: a proof can be verified without its node, and a change to any field is detected.
 // @module-tag virtual-time
+
 import { expect, test, vi } from "vitest";
+import { StrongroomError } from "../base/errors.ts";
 import { Keystore } from "../crypto/keystore.ts";
-import { fresh, openTestNode } from "../node/testing/harness.ts";
+import { openKeyMaterial } from "../node/key-material.ts";
+import { fresh, openTestNode, smallOptions } from "../node/testing/harness.ts";
 import { nodePrimitives } from "../platform/crypto/node.ts";
+import { systemRandom } from "../platform/crypto/random.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import type { Proof } from "../replica/api/key-api.ts";
 import { checkProof } from "./proof-check.ts";
@@ -34,6 +38,22 @@ test("proof: an active key is never clean, and the counts match the data", async
   expect(counts.get("wrap in control records")).toBe(1);
   await expect(node.node.keys.proof(9)).rejects.toMatchObject({ code: "CONTROL_KEY_UNKNOWN" });
   await node.node.close();
+});
+
+test("proof: it and its directory are verified despite a key service's rate limit", async () => {
+  const { disk, keks, proof } = await made();
+  const kek = await keks.open("test:a");
+  const { unwrap } = kek;
+  let calls = 0;
+  kek.unwrap = async (...all) => {
+    if (++calls === 3) throw new StrongroomError("KEK_UNAVAILABLE");
+    return unwrap(...all);
+  };
+  const deps = { disk, primitives: nodePrimitives, keks: [kek], random: systemRandom };
+  expect(await checkProof(deps, "/data", JSON.stringify(proof))).toEqual(proof);
+  calls = 0;
+  const options = { ...smallOptions, encryption: "on" } as const;
+  (await openKeyMaterial(options, { ...deps, reading: true }, null)).keystore.close();
 });
 
 test("proof: it is verified offline, and every changed field is refused", async () => {

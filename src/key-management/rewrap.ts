@@ -8,12 +8,13 @@
  */
 
 import { StrongroomError } from "../base/errors.ts";
-import { exponentialBackoff, retry, stoppable } from "../base/retry.ts";
+import { retry, stoppable } from "../base/retry.ts";
 import { availableFirst, wrapDek } from "../control/deks.ts";
 import { keksOfRewrap, newestKek } from "../control/events.ts";
 import { keyringShare, keyringShares, requireKeyringShare } from "../control/keyring-size.ts";
 import { proposeChange } from "../control/start.ts";
 import type { KeyRow } from "../control/state.ts";
+import { rateLimitRetries } from "../crypto/kek/kek-retry.ts";
 import type { KekProvider } from "../crypto/kek/provider.ts";
 import { wrappedKeysDigest } from "../formats/codec/key-change.ts";
 import { type WrappedKey, wrappedKeysPerKeyMax } from "../formats/codec/wrapped-keys.ts";
@@ -30,12 +31,6 @@ import { doneBefore, type KeyRequests } from "./requests.ts";
  * segments.
  */
 const rewrapMsMax = 600_000;
-/**
- * Once a service has responded, a rewrap waits out its rate limit. Starting over would never get
- * further, because nothing is kept until all keys are wrapped.
- */
-const rateLimitRetries = { backoff: exponentialBackoff(1000, 10_000), deadlineMs: 120_000 };
-
 type WithKek = Applied & { readonly kekId: string };
 
 /** Returns a key's new wrapped copies, or null if they do not change. */

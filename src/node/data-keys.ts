@@ -16,8 +16,9 @@ import {
 } from "../control/deks.ts";
 import type { KeyringFileDocument } from "../control/document.ts";
 import { type FirstKeys, identityOf, planClearStart, planFirstKeys } from "../control/planning.ts";
-import { type KekWaiting, waitForKek } from "../crypto/kek/kek-retry.ts";
+import { type KekWaiting, retryingAfterFirst, waitForKek } from "../crypto/kek/kek-retry.ts";
 import type { Keystore } from "../crypto/keystore.ts";
+import { keepAliveTime } from "../platform/process/scheduler.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import type { ClusterRoot } from "../storage/log/cluster-log.ts";
 
@@ -86,11 +87,16 @@ export function newNodeId(random: Random, others: readonly { nodeId: string }[] 
   }
 }
 
+interface Unwrapping extends Pick<KeySources, "keks" | "waiting"> {
+  /** Retries one key, unless `waiting` is given. See `unwrapAll`. */
+  readonly persist?: (unwrap: () => Promise<Buffer>) => Promise<Buffer>;
+}
+
 /** Loads a document's keys into the keystore. @throws KEK_*. */
 export async function unwrapInto(
   keystore: Keystore,
   document: KeyringFileDocument,
-  sources: Pick<KeySources, "keks" | "waiting">,
+  sources: Unwrapping,
 ): Promise<void> {
   if (document.clear !== null)
     keystore.add(document.clear.keyId, "index", Buffer.from(document.clear.raw));
@@ -102,11 +108,11 @@ export async function addKeys(
   keystore: Keystore,
   keys: readonly WrappedDek[],
   cluster: Uint8Array,
-  { keks, waiting }: Pick<KeySources, "keks" | "waiting">,
+  { keks, waiting, persist = retryingAfterFirst(keepAliveTime) }: Unwrapping,
 ): Promise<void> {
   const deks = await unwrapAll(keys, cluster, keks, (unwrap) => {
     if (waiting?.stopping()) throw new StrongroomError("NODE_STOPPING");
-    return waitForKek(unwrap, waiting);
+    return waiting === undefined ? persist(unwrap) : waitForKek(unwrap, waiting);
   });
   moveToKeystore(deks, keystore);
 }

@@ -9,9 +9,21 @@
 import type { Alarm } from "../../base/alarm.ts";
 import { type ErrorCode, isStrongroomError } from "../../base/errors.ts";
 import type { Scheduler } from "../../base/ports.ts";
-import { exponentialBackoff, type RetryPolicy, retry, stoppable } from "../../base/retry.ts";
+import {
+  exponentialBackoff,
+  type RetryPolicy,
+  type RetryPorts,
+  retry,
+  stoppable,
+} from "../../base/retry.ts";
 
 const backoff = exponentialBackoff(200, 10_000);
+
+/**
+ * Once a service has responded, work on many keys waits out its rate limit. Starting over would
+ * never get further, because nothing is kept until all keys are done.
+ */
+export const rateLimitRetries = { backoff: exponentialBackoff(1000, 10_000), deadlineMs: 120_000 };
 
 /** The errors that indicate that a KEK's owner has revoked it. */
 const revocations = new Set<ErrorCode>([
@@ -49,4 +61,11 @@ export async function waitForKek<T>(work: () => Promise<T>, waiting?: KekWaiting
     onRetry: (error) => alarm("kek-unavailable", error, `startup is waiting: ${error.message}`),
   };
   return retry({ scheduler: stoppable(scheduler, stopping) }, policy, () => work());
+}
+
+/** A `persist` for `unwrapAll` that fails at once if the service is down from the beginning. */
+export function retryingAfterFirst(ports: RetryPorts) {
+  let calls = 0;
+  return (unwrap: () => Promise<Buffer>): Promise<Buffer> =>
+    calls++ === 0 ? unwrap() : retry(ports, rateLimitRetries, unwrap);
 }

@@ -118,7 +118,8 @@ export class Copy {
       if (file.mac === null) throw new StrongroomError("SIDECAR_TAMPERED", "it has no HMAC");
       const keystore = new Keystore(primitives);
       closers.push(() => keystore.close());
-      await withRetries(source, () => unwrapInto(keystore, file.document, kekSet));
+      const persist = (unwrap: () => Promise<Buffer>) => withRetries(source, unwrap);
+      await unwrapInto(keystore, file.document, { keks: kekSet.keks, persist });
       const document = verifyKeyringFile(file, macSource(keystore, primitives));
       const stored = { system, kekSet, source, group: name.group, keystore, document };
       const replica = await openStored(stored, logStart, closers);

@@ -3,7 +3,9 @@
 // @module-tag virtual-time
 // @module-tag slow
 import { expect, test, vi } from "vitest";
+import { StrongroomError } from "../../base/errors.ts";
 import { recover, TestCluster } from "../../cluster/testing/nodes.ts";
+import { TestKek } from "../../control/testing/world.ts";
 import {
   certified,
   erase,
@@ -353,4 +355,20 @@ test("a site that is lost under load leaves whole transactions and scripts", asy
   expect(twin).toBe(`:${n}\r\n`);
   expect(n).toBeGreaterThan(40);
   expect(n).toBeLessThan(await counter(node));
+});
+
+test("a promotion succeeds with more keys than a key service's rate limit allows", async () => {
+  const { node, site } = await twoSites();
+  for (let n = 0; n < 10; n++) await node.node.rotate("log");
+  await site.reach(node);
+  await node.node.close();
+  const { unwrap } = TestKek.prototype;
+  using spy = vi.spyOn(TestKek.prototype, "unwrap");
+  spy.mockImplementation(async function (this: TestKek, ...all) {
+    if (spy.mock.calls.length % 10 === 0) throw new StrongroomError("KEK_UNAVAILABLE");
+    return unwrap.apply(this, all);
+  });
+  site.rig.retryMs = 10_000;
+  await site.promote();
+  expect(await site.serving(counter)).toBe(1);
 });
