@@ -417,6 +417,8 @@ export interface PubSub {
   readonly isTurnLong: boolean;
   /** The number of messages that `publish` would send. */
   receivers(channel: string): number;
+  /** The subscriptions of any kind that may match. It compares no pattern, and charges nobody. */
+  candidateCount(channel: string): number;
   /** False if too many of the names are long ones. */
   hasRoomFor(kind: SubscriptionKind, names: readonly string[]): boolean;
   subscribe(client: ClientConnection, kind: SubscriptionKind, name: string): void;

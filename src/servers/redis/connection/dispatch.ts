@@ -434,7 +434,7 @@ export class Dispatcher {
     const { client, order } = this;
     const commands = checkedAgain(this.server, client, transaction.commands);
     for (const { outlivesClient, args } of transaction.publishes ? commands : [])
-      if (outlivesClient) order.receivers += receiversOf(this.server.pubsub, args);
+      if (outlivesClient && !order.isFull) order.receivers += receiversOf(this.server.pubsub, args);
     if (!transaction.writes && !order.idle)
       return this.deferTransaction(commands, transaction.bytes);
     let outcome: WriteOutcome | "refused" = "refused";

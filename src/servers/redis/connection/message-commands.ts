@@ -15,11 +15,8 @@ export const isPublish = ({ name }: TableEntry): boolean =>
   name === "publish" || name === "spublish";
 
 /** An upper bound on this node's receivers of a PUBLISH or SPUBLISH with these arguments. */
-export function receiversOf(pubsub: PubSub, args: Args): number {
-  if (pubsub.isEmpty) return 0;
-  const channel = args.text(0);
-  return pubsub.receivers(channel) + pubsub.count("shardChannels", channel);
-}
+export const receiversOf = (pubsub: PubSub, args: Args): number =>
+  pubsub.isEmpty ? 0 : pubsub.candidateCount(args.text(0));
 
 /** True for an EXEC that contains PUBLISH or a script. */
 export function isPublishingExec({ name }: TableEntry, { transaction }: Session): boolean {

@@ -126,6 +126,13 @@ export class PubSubChannels implements PubSub {
     return count;
   }
 
+  candidateCount(channel: string): number {
+    let count = this.count("channels", channel) + this.count("shardChannels", channel);
+    if (this.patternCount === 0) return count;
+    for (const { clients } of this.patterns.candidates(channel)) count += clients.size;
+    return count;
+  }
+
   /** A match is work of the pattern's oldest subscriber, and the search that of the largest one. */
   private matching(channel: string, name: Buffer): Pattern[] {
     const { engine } = this.server;
