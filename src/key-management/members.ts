@@ -11,6 +11,7 @@ import { type RetryPolicy, retry } from "../base/retry.ts";
 import { waitUntil } from "../base/wait-until.ts";
 import type { NodeStatus } from "../replica/api/api.ts";
 import { durableCall } from "../replica/api/ask-positions.ts";
+import type { ProofCount } from "../replica/api/key-api.ts";
 import { definePeerCall, longCallMsMax } from "../replica/api/peer-call.ts";
 import { statusCall } from "../replica/status.ts";
 import { liveOthers, type Member } from "../storage/log/cluster-log.ts";
@@ -45,7 +46,7 @@ const statusAt = ({ node }: KeyFiles, member: Member) => node.peers.atNode(membe
 export const proofCall = definePeerCall(
   "proof",
   { idempotent: true, timeoutMs: longCallMsMax },
-  async (replica: KeyFiles, keyIds: readonly number[]) => {
+  async (replica: KeyFiles, keyIds: readonly number[]): Promise<{ counted: ProofCount[] }> => {
     const active = keyIds.find((keyId) => replica.control.keys.get(keyId)?.state === "active");
     if (active !== undefined) throw new StrongroomError("CONTROL_KEY_ACTIVE", `key ${active}`);
     const counted = (await dataUnder(replica, keyIds)).surfaces.filter(({ count }) => count > 0);

@@ -16,7 +16,7 @@ import { bootstrapIn, controlOpcodes, splitTrailer } from "../formats/codec/cont
 import { decodeKeyChange } from "../formats/codec/key-change.ts";
 import { entryHeaderBytes, entryHeaderIn } from "../formats/codec/log-entry.ts";
 import type { Proof, ProofCount } from "../replica/api/key-api.ts";
-import { evidenceOf } from "../replica/keystate/key-usage.ts";
+import { type Evidence, evidenceOf } from "../replica/keystate/key-usage.ts";
 import { hasUnknownBackup } from "./backup-keys.ts";
 import type { KeyFiles } from "./key-files.ts";
 import { confirmedEntries } from "./retained-entries.ts";
@@ -31,7 +31,7 @@ const unknownBackup = "the backup that the database wrote earlier: this node run
  * Counts the data that this node's files have under any of the keys.
  * @throws CONTROL_KEY_UNKNOWN, CLUSTER_NOT_JOINED.
  */
-export function dataUnder(replica: KeyFiles, keyIds: readonly number[]) {
+export function dataUnder(replica: KeyFiles, keyIds: readonly number[]): Promise<Evidence> {
   // The rest of the replay, or a snapshot that is arriving, may add data under the keys.
   replica.requireCaughtUp();
   const unknown = keyIds.find((keyId) => keyId !== 0 && !replica.control.keys.has(keyId));

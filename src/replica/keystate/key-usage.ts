@@ -87,7 +87,7 @@ interface Surface {
   readonly files: readonly string[];
 }
 
-interface Evidence {
+export interface Evidence {
   readonly surfaces: readonly Surface[];
   readonly filesExamined: number;
 }
