@@ -78,13 +78,23 @@ async function refuseMixing(run: Run, version: Version): Promise<void> {
 
 /** The refusal must leave the data directory usable. */
 async function refuseDowngrade(run: Run): Promise<void> {
-  const { operator } = run;
+  const { cluster, operator, site } = run;
   const node = await operator.pick();
+  const refusal = /FEATURE_LEVEL_UNSUPPORTED/;
   await run.restart(node, async () => {
     node.program = run.programs.old;
-    const group = node.group === 0 ? "" : ` --group ${node.group}`;
-    const serving = operator.run(`serve --config ${node.config}${group}`, { at: node });
-    await assert.rejects(serving, /FEATURE_LEVEL_UNSUPPORTED/);
+    if (cluster.hasOwnEtcd) {
+      // The supervisor does not exit, because it keeps its etcd member running.
+      cluster.launch(node);
+      await site.eventually("the refusal is logged", async () =>
+        assert.match(site.logOf(node.name), refusal),
+      );
+      await cluster.kill([node]);
+    } else {
+      const group = node.group === 0 ? "" : ` --group ${node.group}`;
+      const serving = operator.run(`serve --config ${node.config}${group}`, { at: node });
+      await assert.rejects(serving, refusal);
+    }
     node.program = run.programs.new;
   });
 }
