@@ -435,6 +435,22 @@ test("destination: a leader resigns once a minute at most for one that cannot le
   expect([handovers.length, await mistaken.run("set", "k", "2")]).toEqual([3, "+OK\r\n"]);
 });
 
+test("destination: a leader for which it hangs hands over within a minute", async () => {
+  const { cluster, destination, a, b, start } = await group();
+  const own = new MemoryObjects(destination.objects);
+  const stuck = await start("c", cluster, own);
+  await electOnce(cluster, stuck);
+  await caughtUp(stuck);
+  const hang = Promise.withResolvers<null>();
+  own.fault = () => hang.promise;
+  await stuck.run("set", "k", "2");
+  await pause(60_000);
+  const leads = stuck.node.cluster?.leads;
+  hang.resolve(null);
+  expect(leads).toBe(false);
+  await caughtUp(await leaderOf([a, b]));
+});
+
 test("destination: a leader keeps its role if some requests of all nodes are slow", async () => {
   const { cluster, destination, a, b, start } = await group();
   const nodes = [a, b, await start("c")];

@@ -207,6 +207,21 @@ test.for(["follows", "starts again"])("the power fails while a standby %s", asyn
   });
 });
 
+test("a standby that crashes under load lacks only its last five seconds", async () => {
+  const { node, site } = await twoSites();
+  await site.stop();
+  // The default interval of flushes, instead of that of the tests.
+  site.request = { flushIntervalMs: undefined };
+  site.start();
+  for (let second = 1; second <= 20; second++) await Promise.all([count(node), pause(1000)]);
+  await site.reach(node);
+  const isolated = new SecondSite(new Map());
+  isolated.disk = site.disk.fork({ kind: "dropped" });
+  await Promise.all([node.node.close(), site.stop()]);
+  await isolated.promote("no-backup");
+  expect(await isolated.serving(counter)).toBeGreaterThanOrEqual(21 - 5);
+});
+
 test("after a power failure, a promotion is complete or can be repeated", async () => {
   const { node, site } = await twoSites();
   await node.node.close();

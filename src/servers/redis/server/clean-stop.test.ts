@@ -1,6 +1,6 @@
 // Goal: a stopping node serves every connection that looks open, answers every command that it
 // runs, and no client delays it for long.
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { RelayPair } from "../../peers/testing/relay-pair.ts";
 import { FakeServer } from "../testing/fake.ts";
 import { finishClients } from "./clean-stop.ts";
@@ -11,7 +11,8 @@ async function stop({ redis, host }: FakeServer, each: (ms: number) => void): Pr
   const delay = async (ms: number): Promise<void> => {
     each(host.ms - beginMs);
     host.advance(ms);
-    for (const client of redis.clients.values()) if (client.ending && client.idle) client.gone();
+    for (const client of redis.clients.values())
+      if (client.ending && client.idle && client.transport.unsentBytes === 0) client.gone();
   };
   await finishClients(redis, { scheduler: { delay }, clock: host.clock });
   return host.ms - beginMs;
@@ -121,6 +122,23 @@ test("clean stop: a log that does not respond delays it by two seconds", async (
   const server = new FakeServer();
   server.connect().send("incr a");
   expect(await stop(server, () => {})).toBe(2000);
+});
+
+test("clean stop: a client that does not read delays it by two seconds", async () => {
+  const server = new FakeServer();
+  const client = server.connect();
+  client.transport.stuck = true;
+  client.send("ping");
+  expect(await stop(server, () => {})).toBe(2000);
+});
+
+test("clean stop: a client in WAIT gets its earlier replies, and does not delay it", async () => {
+  const { leader } = new RelayPair();
+  vi.spyOn(leader.redis.cluster!, "applied").mockReturnValue(new Promise(() => {}));
+  const client = leader.connect();
+  client.send("incr a", "wait 9 0");
+  expect(await stop(leader, () => leader.engine.apply())).toBeLessThan(100);
+  expect(client.transport.sent()).toBe(":1\r\n");
 });
 
 test.each([
