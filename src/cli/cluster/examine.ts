@@ -3,7 +3,6 @@
  * reported as a finding, and the remaining queries still run.
  * @module
  */
-import { setTimeout as delay } from "node:timers/promises";
 import { isStrongroomError } from "../../base/errors.ts";
 import type { Comparison } from "../../replica/api/doctor-api.ts";
 import type {
@@ -25,11 +24,9 @@ import { Progress } from "../admin/progress.ts";
 import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 import { renderBytes, renderTable } from "../table.ts";
+import { compare } from "./compare.ts";
 import { allMembers } from "./members.ts";
 import { renderSafety } from "./status.ts";
-
-/** A comparison gives up after this many steps without progress. */
-const stallsMax = 60;
 
 type Examined = Awaited<ReturnType<AdminClient["examineGroup"]>>;
 
@@ -39,28 +36,6 @@ interface Diagnosis {
   readonly etcds: readonly EtcdReport[];
   /** One for each group, if `--deep` is given. */
   readonly comparisons: (Comparison & { readonly group: number })[];
-}
-
-async function compare(context: CliContext, client: AdminClient): Promise<Comparison | null> {
-  const progress = new Progress(context);
-  try {
-    for (let most = 0, stalls = 0; stalls < stallsMax; stalls++) {
-      const comparison = await client.compareReplicas();
-      if (comparison.isDone) return comparison;
-      const sum = (name: "scanned" | "keys"): number =>
-        comparison.replicas.reduce((count, replica) => count + replica[name], 0);
-      const scanned = sum("scanned");
-      if (scanned > most) {
-        most = scanned;
-        stalls = 0;
-      }
-      if (scanned > 0) progress.show(scanned / sum("keys"), "comparing the nodes");
-      await delay(scanned === 0 ? 100 : 500);
-    }
-    return null;
-  } finally {
-    progress.end();
-  }
 }
 
 /** The result of examining one group. */
@@ -83,7 +58,8 @@ async function diagnoseGroup(
     examined = isOwn ? own : await client.examineGroup();
     problems.push(...nodeProblems(examined.nodes, members));
     if (examined.usersProblem !== "") problems.push(examined.usersProblem);
-    const comparison = options.deep === true ? await compare(context, client) : undefined;
+    const comparison =
+      options.deep === true ? await compare(client, new Progress(context)) : undefined;
     if (comparison === null)
       problems.push(
         "the nodes were not compared, because their data is changing too fast: try again",

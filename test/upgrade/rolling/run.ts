@@ -60,7 +60,7 @@ export class Run {
     this.site.passMs = passMsOf(size);
     const writer = new Writer(cluster, size);
     this.operator = new Operator(cluster, writer, new Choices(seed), "follower");
-    this.traffic = new Traffic(cluster, new Choices(seed));
+    this.traffic = new Traffic(cluster, new Choices(seed), keys > 0);
   }
 
   /** Creates the database with the old version. Both versions get the same settings. */

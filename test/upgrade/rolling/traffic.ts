@@ -44,6 +44,7 @@ export class Traffic {
   private readonly cluster: Cluster;
   private readonly choices: Choices;
   private readonly search: SearchInputs;
+  private readonly hasBallast: boolean;
   private readonly appends = [new Appends(), new Appends()];
   /** How often each node has been restarted, so that its earlier client knows to end. */
   private readonly restarts = new Map<Node, number>();
@@ -52,7 +53,8 @@ export class Traffic {
   private isRunning = false;
   private loops: Promise<void>[] = [];
 
-  constructor(cluster: Cluster, choices: Choices) {
+  constructor(cluster: Cluster, choices: Choices, hasBallast: boolean) {
+    this.hasBallast = hasBallast;
     this.cluster = cluster;
     this.choices = choices;
     this.search = new SearchInputs(choices);
@@ -154,8 +156,11 @@ export class Traffic {
 
   private randomBatch(group: number): Command[] {
     const c = this.choices;
+    // In a script or a transaction, KEYS stops all other clients while it reads the ballast.
+    const readsBallast = (words: Command): boolean =>
+      this.hasBallast && words.some((word) => /^keys$/i.test(`${word}`));
     const some = (count: number, next: () => Command): Command[] =>
-      c.list(count, next).filter((words) => fits(words, 1000));
+      c.list(count, next).filter((words) => fits(words, 1000) && !readsBallast(words));
     const data = () => (c.once(5) ? new JsonInputs(c).command() : randomCommand(c));
     return [
       ...some(30, data),
