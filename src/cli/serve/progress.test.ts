@@ -24,3 +24,15 @@ test("start progress: each transfer has its own estimate", async () => {
   await time.advance(10_000);
   expect(progress.ongoing).toEqual([]);
 });
+
+test("start progress: a slow beginning gives no estimate", async () => {
+  const time = new ManualTime();
+  const progress = new StartProgress(time.clock, { info() {} } as unknown as Logger);
+  progress.advance("loading", 0, 1000);
+  await time.advance(3000);
+  progress.advance("loading", 1, 1000);
+  expect(progress.text).toBe("loading: 1 bytes of 1000 bytes");
+  await time.advance(27_000);
+  progress.advance("loading", 5, 1000);
+  expect(progress.text).toBe("loading: 5 bytes of 1000 bytes, about 1h 39m left");
+});

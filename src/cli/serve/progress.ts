@@ -8,6 +8,8 @@ import { renderBytes } from "../table.ts";
 import type { Logger } from "./logger.ts";
 
 const lineMs = 2000;
+/** Less than 1 % of a step says little about the rest, unless it has taken this long. */
+const estimateMs = 30_000;
 /**
  * Each of the last few entries is logged individually. If a node was killed because an entry took
  * too long, that entry is one of them.
@@ -58,7 +60,8 @@ export class StartProgress {
     const isLong = nowMs - firstMs >= lineMs;
     let progress = renderBytes(done);
     if (total > 0) progress += ` of ${renderBytes(total)}`;
-    if (isLong && done > doneAtFirst && done < total) {
+    const isMeasured = done - doneAtFirst >= total / 100 || nowMs - firstMs >= estimateMs;
+    if (isLong && isMeasured && done > doneAtFirst && done < total) {
       const leftMs = ((total - done) * (nowMs - firstMs)) / (done - doneAtFirst);
       progress += `, about ${renderDuration(leftMs)} left`;
     }
