@@ -144,7 +144,8 @@ export const machineErrors = {
     kept: "this machine has stopped, and its data is unchanged",
     todo:
       "once that machine prints a token, move this one's data directory aside, and run " +
-      "`strongroom cluster join TOKEN --announce HOST`",
+      "`strongroom cluster join TOKEN --announce HOST`; if it still waits for this one, repeat " +
+      "the command here",
   },
   RECOVERY_STILL_WRITING: {
     retryable: false,
