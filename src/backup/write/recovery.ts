@@ -17,7 +17,14 @@ import { readLastWrite, readTimelineRow } from "../timeline-row.ts";
 import { outlastsRecovery } from "./author.ts";
 import { answerMsMax, groupOf } from "./start.ts";
 import { hasApplied, headUnderFormerNumber } from "./timeline-match.ts";
-import { isUnreadable, type Reader, readAuthor, readableHeads, readHead } from "./writer-epochs.ts";
+import {
+  despiteRateLimit,
+  isUnreadable,
+  type Reader,
+  readAuthor,
+  readableHeads,
+  readHead,
+} from "./writer-epochs.ts";
 
 const unchecked = (why: string) => new StrongroomError("RECOVERY_BACKUP_UNCHECKED", why);
 
@@ -55,7 +62,7 @@ async function compareAll(
   const names = await timelinesOf(reader, groupOf(replica.node));
   for (const name of names) {
     const isOwn = name.timeline === own;
-    await compare(replica, reader, name, isOwn).catch((error) => {
+    await despiteRateLimit(() => compare(replica, reader, name, isOwn)).catch((error) => {
       // A copy may use different KEKs.
       if (isOwn || !isUnreadable(error)) throw error;
     });
@@ -63,7 +70,7 @@ async function compareAll(
   if (own === null || names.some(({ timeline }) => timeline === own)) return;
   const former = groupOf(replica.node) === 0 ? await headUnderFormerNumber(reader, own) : null;
   if (former === null) throw unchecked(`${reader.objects.url} has no timeline ${own}`);
-  await compare(replica, reader, former.header, true);
+  await despiteRateLimit(() => compare(replica, reader, former.header, true));
 }
 
 /** Hazard: a group that is running in another etcd would take the recovered one for a copy. */

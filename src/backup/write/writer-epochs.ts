@@ -1,11 +1,12 @@
 /**
  * Reads the head of a timeline, and the writer epochs with their backup keys. A writer never
  * encrypts under a key that it has read here, because the destination could supply an old key or
- * one of its own. Unlike `TimelineReader`, this module does not retry requests or cache keys, and
- * stops at the first KEK that works.
+ * one of its own. Unlike `TimelineReader`, this module does not cache keys, stops at the first KEK
+ * that works, and retries only where it reads many timelines.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { retry } from "../../base/retry.ts";
 import { availableFirst, type Kek } from "../../control/deks.ts";
 import { type Author, type Content, zeroDataKeys } from "../../formats/backup/content.ts";
 import { backupKeyBinding, decodeKeyObject, type KeyObject } from "../../formats/backup/key.ts";
@@ -23,9 +24,16 @@ import {
   recordDigest,
 } from "../../formats/backup/record.ts";
 import type { Primitives } from "../../platform/crypto/primitives.ts";
+import { keepAliveTime } from "../../platform/process/scheduler.ts";
 import { headNumberOf, type Lister, timelinesOf } from "../read/listing.ts";
 
 const callsAtOnceMax = 8;
+/** The delay is shorter than `answerMsMax`, and the deadline short enough for a node's start. */
+const kekRetries = {
+  backoff: 1000,
+  deadlineMs: 15_000,
+  retryIf: (error: Error) => isStrongroomError(error, "KEK_UNAVAILABLE"),
+};
 
 export interface Reader extends Lister {
   readonly primitives: Primitives;
@@ -173,6 +181,14 @@ export async function readAuthor(reader: Reader, record: ReadRecord): Promise<Au
 }
 
 /**
+ * Waits out a key service's rate limit. A caller that started again with the first timeline would
+ * never reach the last one.
+ */
+export function despiteRateLimit<T>(attempt: (progressed: () => void) => Promise<T>): Promise<T> {
+  return retry(keepAliveTime, kekRetries, attempt);
+}
+
+/**
  * The heads of a group's timelines, with their authors. It omits those that these KEKs cannot
  * authenticate, because a copy may use other KEKs, and anyone may have written the rest.
  * @param except - The id of a timeline to omit.
@@ -180,14 +196,20 @@ export async function readAuthor(reader: Reader, record: ReadRecord): Promise<Au
  */
 export async function readableHeads(reader: Reader, group: number, except = "") {
   const heads: (ReadRecord & { readonly author: Author })[] = [];
-  await forAll(await timelinesOf(reader, group), async (name) => {
-    try {
-      const head = name.timeline === except ? null : await readHead(reader, name);
-      if (head !== null) heads.push({ ...head, author: await readAuthor(reader, head) });
-    } catch (error) {
-      if (!isUnreadable(error)) throw error;
-    }
-  });
+  const names = (await timelinesOf(reader, group)).filter(({ timeline }) => timeline !== except);
+  /** The unfinished timelines, with their heads if only the author is still unknown. */
+  const left = new Map<TimelineName, ReadRecord | null>(names.map((name) => [name, null]));
+  await despiteRateLimit((progressed) =>
+    forAll(left, async ([name, known]) => {
+      const head = known ?? (await orUnreadable(readHead(reader, name)));
+      left.set(name, head);
+      if (known === null) progressed();
+      const author = head && (await orUnreadable(readAuthor(reader, head)));
+      if (head !== null && author !== null) heads.push({ ...head, author });
+      left.delete(name);
+      progressed();
+    }),
+  );
   return heads;
 }
 

@@ -9,6 +9,7 @@ import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
 import { until } from "../../platform/testing/wait.ts";
 import type { NodeDeps } from "../open.ts";
 import type { TestNode } from "../testing/harness.ts";
+import { addTimelines, limitUnwraps } from "./testing/rate-limit.ts";
 import { BackupRig, shipped } from "./testing/rig.ts";
 
 /** Starts a node with an empty etcd. */
@@ -84,6 +85,14 @@ test("recovery: it needs to read the backup, and ignores the timelines of copies
   objects.objects.clear();
   await expect(recover(newest, {})).rejects.toThrow(/BACKUP_UNCHECKED.*no timeline/);
   for (const [name, bytes] of stored) objects.objects.set(name, bytes);
+  expect((await recover(newest, {})).phase).toBe("done");
+});
+
+test("recovery: it reads more timelines than a key service's rate limit allows", async () => {
+  const { rig, diskOf } = await twoDisks();
+  await addTimelines(rig, 6);
+  const newest = await survivor(rig, "new", diskOf("new"));
+  using _limit = limitUnwraps(5);
   expect((await recover(newest, {})).phase).toBe("done");
 });
 

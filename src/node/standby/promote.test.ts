@@ -20,6 +20,7 @@ import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
 import { sized } from "../../platform/testing/sized.ts";
 import { pause } from "../../platform/testing/wait.ts";
 import { removeTree } from "../restore/new-directory.ts";
+import { addTimelines, limitUnwraps } from "../restore/testing/rate-limit.ts";
 import { BackupRig, replicaOf, shipped } from "../restore/testing/rig.ts";
 import { fresh, openTestNode } from "../testing/harness.ts";
 import { poisonAppend, poisonKey } from "../testing/poison.ts";
@@ -386,4 +387,16 @@ test("a promotion succeeds with more keys than a key service's rate limit allows
   site.rig.retryMs = 10_000;
   await site.promote();
   expect(await site.serving(counter)).toBe(1);
+});
+
+test("a promotion reads more timelines than a key service's rate limit allows", async () => {
+  const { rig, node, site } = await twoSites();
+  await addTimelines(rig, 4);
+  await count(node);
+  await node.node.close();
+  await site.stop();
+  using _limit = limitUnwraps(5);
+  site.rig.retryMs = 60_000;
+  await site.promote();
+  expect(await site.serving(counter)).toBe(2);
 });
