@@ -119,6 +119,7 @@ export class StandbyDirectory implements Disposable {
   mark(marker: Marker): void {
     try {
       this.disk.replaceFile(markerOf(this.path), Buffer.from(`${JSON.stringify(marker)}\n`));
+      markUsed(this.disk, this.path);
     } finally {
       // The file may have been replaced even though the call has failed.
       this.marker = readMarker(this.disk, this.path);

@@ -19,11 +19,12 @@ import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
 import { sized } from "../../platform/testing/sized.ts";
 import { pause } from "../../platform/testing/wait.ts";
-import { removeTree } from "../restore/new-directory.ts";
+import { NewDirectory, removeTree } from "../restore/new-directory.ts";
 import { addTimelines, limitUnwraps } from "../restore/testing/rate-limit.ts";
 import { BackupRig, replicaOf, shipped } from "../restore/testing/rig.ts";
 import { fresh, openTestNode } from "../testing/harness.ts";
 import { poisonAppend, poisonKey } from "../testing/poison.ts";
+import { StandbyDirectory } from "./directory.ts";
 import { count, counter, loseHead, SecondSite, twoSites } from "./testing/site.ts";
 
 test("a promotion is refused while the primary writes, even if it is idle", async () => {
@@ -171,6 +172,21 @@ test("a flipped bit in the marker does not delete the copy", async () => {
   site.disk.replaceFile("/data/restoring", Buffer.from(marker.replace('"copy":1', '"copy":3')));
   await expect(site.promote("no-backup")).rejects.toThrow("is corrupted");
   expect(site.disk.list("/data/standby")).toEqual(["1"]);
+});
+
+test("an emptied marker does not delete the copy, and can be written again", async () => {
+  const { node, site } = await twoSites();
+  const { timeline } = site.status;
+  await Promise.all([node.node.close(), site.stop()]);
+  site.disk.replaceFile("/data/restoring", Buffer.alloc(0));
+  site.objects.objects.clear();
+  expect(() => new StandbyDirectory(site.disk, "/data")).toThrow("is corrupted");
+  expect(() => new NewDirectory(site.disk, "/data")).toThrow("STANDBY_NOT_PROMOTED");
+  const database = replicaOf(node).node.keeper.document.cluster.toString("hex");
+  const marker = { copy: 1, group: 0, timeline, database, wasCluster: false };
+  site.disk.replaceFile("/data/restoring", Buffer.from(JSON.stringify(marker)));
+  await site.promote("no-backup");
+  expect(await site.serving(counter)).toBe(1);
 });
 
 /** Selects the operations on the marker, and a sample of the others. */

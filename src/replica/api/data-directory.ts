@@ -89,9 +89,16 @@ export function isUsed(disk: Disk, dataDir: string): boolean {
   return (disk.status(`${dataDir}/${folders.lock}`)?.bytes ?? 0) > 0;
 }
 
-/** True for the directory of a standby. An ordinary restore leaves its marker file empty. */
+/**
+ * True for the directory of a standby. The marker file is empty during an ordinary restore, and
+ * until a standby's first copy is complete. Hazard: such a directory may be cleared, so the lock
+ * file has to show that an empty marker has lost its content.
+ */
 export function isStandby(disk: Disk, dataDir: string): boolean {
-  return (disk.status(`${dataDir}/${folders.restoring}`)?.bytes ?? 0) > 0;
+  const marker = disk.status(`${dataDir}/${folders.restoring}`);
+  if (marker === null) return false;
+  if (marker.bytes > 0) return true;
+  return isUsed(disk, dataDir) && disk.list(`${dataDir}/${folders.standby}`).length > 0;
 }
 
 /** Marks the store as incomplete. A cluster member deletes it at its next start. */
