@@ -50,9 +50,11 @@ export class Run {
   /** True if the nodes can be upgraded one at a time. */
   readonly isRolling: boolean;
   readonly programs: Readonly<Record<Version, string>>;
+  private readonly hasBallast: boolean;
 
   constructor(seed: number, from: string, keys: number) {
     const release = candidates.get(from);
+    this.hasBallast = keys > 0;
     this.isRolling = release === undefined;
     this.programs = { old: release ? oldRelease(release) : programIn(from), new: program };
     const { cluster } = this;
@@ -60,7 +62,7 @@ export class Run {
     this.site.passMs = passMsOf(size);
     const writer = new Writer(cluster, size);
     this.operator = new Operator(cluster, writer, new Choices(seed), "follower");
-    this.traffic = new Traffic(cluster, new Choices(seed), keys > 0);
+    this.traffic = new Traffic(cluster, new Choices(seed), this.hasBallast);
   }
 
   /** Creates the database with the old version. Both versions get the same settings. */
@@ -226,7 +228,9 @@ export class Run {
     await this.checkBehavior();
     await operator.writer.check();
     await operator.writer.ballast.checkSample(operator.choices);
-    if (!cluster.isSingleNode) await this.compareReplicas();
+    // Comparing the ballast takes minutes, and a difference between replicas stays until the end.
+    const compares = !this.hasBallast || this.isAtNewestLevel;
+    if (compares && !cluster.isSingleNode) await this.compareReplicas();
     const longestMs = await traffic.check();
     assert.deepEqual(await filesWithPlaintext(cluster), []);
     site.signal.throwIfAborted();
