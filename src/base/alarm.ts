@@ -656,6 +656,15 @@ const rows = {
     message: "the node is replacing its corrupted store with a copy from another node",
     remedy: "wait for the copy, and check the disk",
   },
+  "store-stalled": {
+    severity: "warning",
+    area: "service",
+    endedBy: "cause",
+    message: "a flush to the store has not finished in 30 seconds, so writes may have to wait",
+    remedy:
+      "check whether the disk of the data directory hangs or is throttled; the changes are safe " +
+      "in the log",
+  },
   superseded: {
     severity: "critical",
     area: "service",

@@ -344,9 +344,10 @@ export class Membership implements ClusterRole {
     return file !== undefined && isReadReplica(file, file.address);
   }
 
-  /** True if this node refuses writes for a local reason, such as its disk or its clock. */
+  /** True if this node refuses or holds writes for a local reason, such as its disk or clock. */
   private get refusesWrites(): boolean {
-    const { writeRefusal } = this.replica;
+    const { writeRefusal, maintenance } = this.replica;
+    if (maintenance.stalls.isStalled) return true;
     // Each new leader would begin the wait for a second clock again, so it would never end.
     if (isStrongroomError(writeRefusal, "NODE_CLOCK_UNCONFIRMED")) return false;
     return writeRefusal !== null && !isShortage(writeRefusal);

@@ -35,4 +35,7 @@ export function peersOf(node: Asker, log: ClusterLog): Promise<Peer[]> {
 
 /** True if the node may become the leader, and would then accept writes. */
 export const acceptsWrites = (status: NodeStatus | null): boolean =>
-  status?.state === "serving" && status.writesRefused === undefined && !status.cluster?.neverLeads;
+  status?.state === "serving" &&
+  status.writesRefused === undefined &&
+  !status.isStoreStalled &&
+  !status.cluster?.neverLeads;

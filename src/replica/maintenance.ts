@@ -6,6 +6,7 @@
 import type { JobOptions } from "../base/job.ts";
 import { expireCode, expireFieldsCode } from "../formats/codec/batch.ts";
 import type { IsReady } from "./flush/page-reclaimer.ts";
+import { StallWatch } from "./flush/stall-watch.ts";
 import type { ReplicaParts } from "./parts.ts";
 import type { SharedSpace } from "./prepare/shared-space.ts";
 import { QueueMaintenance } from "./queue-maintenance.ts";
@@ -30,6 +31,7 @@ const urgentDeadShareMin = 0.05;
 
 export class Maintenance {
   readonly queues: QueueMaintenance;
+  readonly stalls: StallWatch;
   private readonly replica: ReplicaParts;
   private readonly expiry: ExpiryCycle;
   private readonly blocks: CommandBlocks;
@@ -52,6 +54,7 @@ export class Maintenance {
     this.expiry = expiry;
     this.blocks = blocks;
     this.sharedSpace = shared;
+    this.stalls = new StallWatch(node, replica.flusher);
     this.reclaiming = new BackgroundFetch(store.fetcher);
     const isActive = (): boolean => this.canPropose && replica.hasQueues;
     this.queues = new QueueMaintenance({ node, engine, jobs, isActive });
@@ -68,6 +71,7 @@ export class Maintenance {
   tick(): void {
     const { state, machine, flusher, rewrites, store, engine, node } = this.replica;
     if (!state.isServing) return;
+    this.stalls.tick();
     if (state.isRunning) {
       if (!machine.midEntry) this.reclaimPages();
       flusher.tick();

@@ -39,6 +39,7 @@ interface StatusSource {
   readonly applier: ApplyLoop;
   readonly databases: Databases;
   readonly flusher: Flusher;
+  readonly maintenance: { readonly stalls: { readonly isStalled: boolean } };
   readonly state: StateView;
   readonly jobs: Pick<JobRunner, "failing">;
   readonly search: { readonly isRebuilding: boolean };
@@ -125,6 +126,7 @@ export function statusOf(group: StatusSource): NodeStatus {
     ...(failingJobs.length === 0 ? {} : { failingJobs }),
     ...(redisReplicas === null ? {} : { redisReplicas }),
     ...(group.search.isRebuilding ? { rebuildsSearch: true } : {}),
+    ...(group.maintenance.stalls.isStalled && { isStoreStalled: true }),
     scrub: group.scrubber.status,
     ...(erasure === null ? {} : { erasure }),
     ...(cluster === null ? {} : { cluster: roleOf(group, cluster), ...clientModeOf(group) }),

@@ -288,6 +288,11 @@ export class Flusher implements FrozenEntryObserver {
     if (this.deps.mayFlush() && !this.failing) await this.flush().catch(() => {});
   }
 
+  /** Identifies the flush that is in progress, or is null if there is none. */
+  get currentRun(): object | null {
+    return this.under;
+  }
+
   /** True after a flush failed, until one succeeds. */
   get failing(): boolean {
     return this.retryAtMs !== 0;

@@ -50,11 +50,12 @@ function stateProblems({ node: { status }, groups }: Facts): Found {
 
 function speedProblems({ node: { status } }: Facts): Found {
   const speed = status.cluster?.speed;
-  if (!speed?.slowness) return [];
+  const stall = status.isStoreStalled === true && problemFor("store-stalled");
+  if (!speed?.slowness) return [stall];
   const command = `strongroom cluster failover --away-from ${status.nodeId}`;
   const what = `machine ${speed.address} is slow: ${speed.slowness}`;
   const todo = `move all leadership away with \`${command}\`, and then check its disk and CPU`;
-  return [{ event: "machine-slow", what, todo }];
+  return [stall, { event: "machine-slow", what, todo }];
 }
 
 function spaceProblems({ node: { disk, index, alarmAgesMs }, audit }: Facts): Found {

@@ -66,6 +66,7 @@ const causes: Partial<Record<AlarmEvent, Cause>> = {
   "search-index-discarded": node(({ search }) => ({ search: { ...search, discarded: 1 } })),
   "search-index-suspended": node(({ search }) => ({ search: { ...search, suspended: 1 } })),
   "store-corrupted": node(() => ({ corruption: [error.message] })),
+  "store-stalled": status({ isStoreStalled: true }),
 };
 const ofJobs: readonly AlarmEvent[] = [
   ...(["backup-not-shared", "clearing", "etcd-refuses", "group-setup-waits"] as const),
