@@ -228,7 +228,7 @@ test("a standby that crashes under load lacks only its last five seconds", async
   const { node, site } = await twoSites();
   await site.stop();
   // The default interval of flushes, instead of that of the tests.
-  site.request = { flushIntervalMs: undefined };
+  Object.assign(site.request, { flushIntervalMs: undefined });
   site.start();
   for (let second = 1; second <= 20; second++) await Promise.all([count(node), pause(1000)]);
   await site.reach(node);

@@ -232,7 +232,10 @@ export class Run {
     const compares = !this.hasBallast || this.isAtNewestLevel;
     if (compares && !cluster.isSingleNode) await this.compareReplicas();
     const longestMs = await traffic.check();
+    // The search blocks this process, which would make the writes in flight look slow.
+    await traffic.stop();
     assert.deepEqual(await filesWithPlaintext(cluster), []);
+    traffic.start();
     site.signal.throwIfAborted();
     console.log(
       `  ${title.padEnd(34)} ${traffic.randomCommands} random commands, ${traffic.acknowledged} ` +
