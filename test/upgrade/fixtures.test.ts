@@ -19,6 +19,7 @@ import { checkCertificate } from "../../src/key-management/erasure/certificate.t
 import { certified } from "../../src/key-management/testing/erasing.ts";
 import { restore } from "../../src/node/restore/restore.ts";
 import { atTime, BackupRig, shipped } from "../../src/node/restore/testing/rig.ts";
+import { SecondSite } from "../../src/node/standby/testing/site.ts";
 import { openTestNode, smallOptions, type TestNode } from "../../src/node/testing/harness.ts";
 import { systemRandom } from "../../src/platform/crypto/random.ts";
 import { MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
@@ -163,6 +164,22 @@ describe.each(versions)("fixtures of %s", (version) => {
       expect(node.status().clientMode).toBe(fixture.clientMode ?? "cluster");
   });
 });
+
+test.each(versions.filter((version) => !/^1\.0\.0-rc\.[123]$/.test(version)))(
+  "fixtures: the standby of %s can be promoted, with or without its backup",
+  async (version) => {
+    const { killedMs, contents } = readRecording<NodeFixture>(fixtureFile(version, "node"));
+    const { objects, standby = [] } = readRecording<BackupFixture>(fixtureFile(version, "backup"));
+    for (const hasBackup of [true, false]) {
+      const clock = clockFrom(killedMs + 10 * downtimeMs);
+      const site = new SecondSite(decodeFiles(hasBackup ? objects : []), openFixtureKek);
+      site.disk = diskWith(standby);
+      site.deps = { clock };
+      await site.promote(hasBackup ? "live-primary" : "no-backup");
+      await expectContents(await open(site.disk, clock), contents);
+    }
+  },
+);
 
 test.each(versions.filter((version) => version !== "1.0.0-rc.1"))(
   "fixtures: the member file, the certificate and the join token of %s stay valid",

@@ -2,6 +2,7 @@
  * Writes for the stored log that only nodes propose: slot migration, erasure, expiry and eviction.
  * @module
  */
+import assert from "node:assert/strict";
 import { evictCode } from "../../../src/formats/codec/batch.ts";
 import { replicaOf } from "../../../src/node/restore/testing/rig.ts";
 import type { TestNode } from "../../../src/node/testing/harness.ts";
@@ -60,6 +61,19 @@ export async function receiveKeys(test: TestNode, client: Client): Promise<void>
   unlessError(await propose(test, slotRows, "test", "1", ""));
 }
 
+/** Evicts one key, but keeps another that was chosen in a different keyspace. */
+async function evictByKeyspace(test: TestNode, client: Client): Promise<void> {
+  const { machine, proposer, databases } = replicaOf(test);
+  await sendLogged(client, lines("MSET swapped 1 chosen 1"));
+  const { evictedKeys, appliedIndex } = machine;
+  for (const [key, database] of Object.entries({ swapped: 1, chosen: 0 })) {
+    const chosenIn = [bigEndian(appliedIndex, 8), bigEndian(databases.ids[database], 4)];
+    proposer.expire(0, [Buffer.concat(chosenIn.map(bytesOf)), bytesOf(key)], evictCode);
+  }
+  await until(() => machine.evictedKeys > evictedKeys);
+  assert.deepEqual(await client.call("MGET", "swapped", "chosen"), ["1", null]);
+}
+
 /** @param pass - Puts the node's clock forward. */
 export async function removeKeys(test: TestNode, client: Client, pass: () => void) {
   const { machine, proposer, databases } = replicaOf(test);
@@ -73,6 +87,7 @@ export async function removeKeys(test: TestNode, client: Client, pass: () => voi
   await until(() => machine.expiredKeys > expiredKeys);
   proposer.expire(0, [bigEndian(machine.appliedIndex, 8), "evicted"].map(bytesOf), evictCode);
   await until(() => machine.evictedKeys > 0);
+  if (databases.has("evicted-keyspace")) await evictByKeyspace(test, client);
   let id = 0;
   while (databases.numberOf(id) !== 0) id++;
   const replies = await Promise.all([
