@@ -5,7 +5,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { formatSlots } from "../../src/base/slots.ts";
 import { encodeDocument } from "../../src/cluster/document.ts";
-import { inStep, leaderOf } from "../../src/cluster/testing/nodes.ts";
+import { inStep, leaderOf, untilMembersSeen } from "../../src/cluster/testing/nodes.ts";
 import type { ClusterTrust } from "../../src/cluster/trust.ts";
 import { planClearStart } from "../../src/control/planning.ts";
 import { entryHeaderBytes, writeEntryHeader } from "../../src/formats/codec/log-entry.ts";
@@ -85,6 +85,7 @@ test("hostile etcd: after a migration, the unencrypted document and key are usel
   const nodes = [await cluster.open("a", migrate), await cluster.open("b", migrate)];
   await until(async () => /"applied_index": 1,/.test(`${await cluster.get("0/keyring")}`));
   const clear = (await cluster.get("0/keyring")) as Buffer;
+  await untilMembersSeen(nodes);
   // The follower loses its connection to the leader with the first keys.
   const leader = await leaderOf(nodes);
   const { keys } = (nodes.find((one) => one !== leader) as TestNode).node;

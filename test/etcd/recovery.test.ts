@@ -9,6 +9,7 @@ import {
   inStep,
   leaderOf,
   recover,
+  untilMembersSeen,
   untilWaiting,
 } from "../../src/cluster/testing/nodes.ts";
 import { SessionStarts } from "../../src/control/positions.ts";
@@ -271,6 +272,7 @@ const migrate = { encryption: "migrate" } as const;
 async function unencrypted(cluster: EtcdNodes): Promise<TestNode[]> {
   await (await cluster.open("a", { encryption: "off" })).node.close();
   const nodes = [await cluster.open("a", migrate), await cluster.open("b", migrate)];
+  await untilMembersSeen(nodes);
   await count(nodes, 5);
   return nodes;
 }

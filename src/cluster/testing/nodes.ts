@@ -15,7 +15,7 @@ import type { RecoveryProgress } from "../../replica/api/recovery-api.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { stateHash } from "../../state/machine/testing/state-hash.ts";
 import type { ClusterGroups } from "../../storage/log/cluster-groups.ts";
-import type { ClusterRoot } from "../../storage/log/cluster-log.ts";
+import { type ClusterRoot, liveOthers } from "../../storage/log/cluster-log.ts";
 import { type SharedGroup, SharedStorage } from "../../storage/log/testing/shared-log.ts";
 
 export class TestCluster {
@@ -134,6 +134,13 @@ export async function recover(
     return isEnough(progress) || !["closed", "positions", "starting"].includes(progress.phase);
   });
   return progress as RecoveryProgress;
+}
+
+/** Resolves once each node's watch has reported the others, which a key change requires. */
+export async function untilMembersSeen(nodes: readonly TestNode[]): Promise<void> {
+  const seesAll = ({ node: { cluster } }: TestNode): boolean =>
+    cluster !== null && liveOthers(cluster).length === nodes.length - 1;
+  await until(() => nodes.every(seesAll));
 }
 
 /** Resolves once each node waits, with this code in its reason. */
