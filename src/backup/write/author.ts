@@ -1,6 +1,7 @@
 /**
  * Determines which node writes a timeline. Hazard: a copy of a database shares its destination, and
- * must not mistake the running original's timeline for its own or for an old one.
+ * must not mistake the running original's timeline for its own or for an old one. Reading can take
+ * minutes, so the age of a head counts up to `askedMs`, the time just before it was requested.
  * @module
  */
 import { firstGeneration } from "../../control/document.ts";
@@ -57,8 +58,9 @@ export async function otherWriter(
   replica: BackupReplica,
   reader: Reader,
   head: ReadRecord,
+  askedMs: number,
 ): Promise<OtherWriter | null> {
-  if (activityOf(head.content, replica.node.clock.nowMs()) !== "live") return null;
+  if (activityOf(head.content, askedMs) !== "live") return null;
   const own = authorOf(replica);
   const author = (await orUnreadable(readAuthor(reader, head))) ?? own;
   const isHere = author.host === own.host && author.dataDir === own.dataDir;
@@ -68,10 +70,10 @@ export async function otherWriter(
 }
 
 /** A recovery waits 33 s after the last leader, so a recent record is from another etcd. */
-export function outlastsRecovery(node: NodeSystem, { content }: ReadRecord): boolean {
-  const nowMs = node.clock.nowMs();
-  const isFresh = Math.abs(nowMs - content.timeMs) < freshMsMax;
-  return isFresh && activityOf(content, nowMs) === "live" && !hasShortWait(node);
+export function outlastsRecovery(node: NodeSystem, { content }: ReadRecord, askedMs: number) {
+  const { timeMs } = content;
+  const isFresh = timeMs > askedMs - freshMsMax && timeMs < node.clock.nowMs() + freshMsMax;
+  return isFresh && activityOf(content, askedMs) === "live" && !hasShortWait(node);
 }
 
 /**
@@ -79,9 +81,14 @@ export function outlastsRecovery(node: NodeSystem, { content }: ReadRecord): boo
  * etcd, and that its original is still running.
  * @returns a description of the timeline, or null if it has no such head.
  */
-export async function originalOfClone(replica: BackupReplica, reader: Reader, head: ReadRecord) {
+export async function originalOfClone(
+  replica: BackupReplica,
+  reader: Reader,
+  head: ReadRecord,
+  askedMs: number,
+) {
   const { generation } = replica.node.keeper.document;
-  if (generation <= firstGeneration || !outlastsRecovery(replica.node, head)) return null;
+  if (generation <= firstGeneration || !outlastsRecovery(replica.node, head, askedMs)) return null;
   const author = await orUnreadable(readAuthor(reader, head));
   if (author === null || author.generation === 0 || author.generation >= generation) return null;
   return `timeline ${head.header.timeline}: ${describeTimeline(head.content, author)}`;

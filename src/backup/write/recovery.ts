@@ -76,9 +76,12 @@ async function compareAll(
 /** Hazard: a group that is running in another etcd would take the recovered one for a copy. */
 async function requireNoWriter({ node }: BackupReplica, reader: Reader): Promise<void> {
   const { historyId } = node.keeper.document;
-  for (const head of await readableHeads(reader, groupOf(node)))
-    if (historyId !== "" && head.author.historyId === historyId && outlastsRecovery(node, head))
+  const askedMs = node.clock.nowMs();
+  for (const head of await readableHeads(reader, groupOf(node))) {
+    const isOfGroup = historyId !== "" && head.author.historyId === historyId;
+    if (isOfGroup && outlastsRecovery(node, head, askedMs))
       throw new StrongroomError("RECOVERY_STILL_WRITING", describeAuthor(head.author));
+  }
 }
 
 /**

@@ -22,11 +22,12 @@ export async function findRunningWriter(
   isWanted: (author: Author) => boolean,
 ): Promise<Author | null> {
   const recent = async () => {
+    const askedMs = clock.nowMs();
     const heads = await withinAnswer(reader.objects, answerMsMax, (objects, signal) =>
       readableHeads({ ...reader, objects, signal }, 0),
     );
     return heads.filter(
-      ({ content, author }) => isWanted(author) && activityOf(content, clock.nowMs()) === "live",
+      ({ content, author }) => isWanted(author) && activityOf(content, askedMs) === "live",
     );
   };
   const before = await recent();

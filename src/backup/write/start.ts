@@ -130,10 +130,11 @@ export async function requireOwnHead(replica: BackupReplica): Promise<boolean> {
   let other: OtherWriter | null = null;
   const answers = await check(node, async (objects, signal) => {
     const reader = { objects, signal, primitives: node.primitives, keks: node.kekSet.keks };
+    const askedMs = node.clock.nowMs();
     const match = await matchTimeline(replica, reader, groupOf(node));
     const isAhead = match.kind === "diverged" && match.reason.code === "BACKUP_AHEAD";
     if (isAhead && node.options.backupNewTimeline !== true) throw match.reason;
-    if (match.kind === "continue") other = await otherWriter(replica, reader, match.head);
+    if (match.kind === "continue") other = await otherWriter(replica, reader, match.head, askedMs);
     await probe(node, objects, signal);
   });
   if (other !== null) await requireSilence(node, other);

@@ -28,6 +28,7 @@ import {
   openWithBackup,
   statusOf,
 } from "./testing/rig.ts";
+import { addSlowTimelines } from "./testing/slow-timelines.ts";
 
 /** A group of two whose node `c` has stopped, and can be recovered in another etcd. */
 async function group(options: Partial<NodeOptions> = {}) {
@@ -151,6 +152,13 @@ test.each([false, true])(
     expect(await (await attempt()).run("get", "k")).toContain("recovered");
   },
 );
+
+test("recover: it refuses however long the other timelines take to read", async () => {
+  const { destination, recoverElsewhere } = await group();
+  using _ = addSlowTimelines(destination, 24);
+  const attempt = recoverElsewhere(true, { recoveryWaitMs: 33_000 });
+  await expect(attempt).rejects.toThrow(/RECOVERY_STILL_WRITING.*node a/);
+});
 
 test("successor: the timeline of a live group's clone never stops it later", async () => {
   const { destination, a, b, start, recoverElsewhere } = await group();

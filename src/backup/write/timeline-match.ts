@@ -157,6 +157,7 @@ export async function headUnderFormerNumber(reader: Reader, timeline: string) {
 export async function matchTimeline(replica: BackupReplica, reader: Reader, group: number) {
   const row = readTimelineRow(replica);
   if (row === "new") return { kind: "begin", timeline: null } satisfies TimelineMatch;
+  const askedMs = replica.node.clock.nowMs();
   let head: ReadRecord | null = null;
   try {
     if (row !== "none") head = await readHead(reader, { group, timeline: row.timeline });
@@ -168,12 +169,12 @@ export async function matchTimeline(replica: BackupReplica, reader: Reader, grou
   await replica.log.barrier();
   const { cluster, options } = replica.node;
   if (head !== null && cluster === null && options.backupNewTimeline === true) {
-    const other = await otherWriter(replica, reader, head);
+    const other = await otherWriter(replica, reader, head, askedMs);
     if (other !== null) return ahead(other.about);
   }
   const succession = superseded(await successorIn(replica, reader, head));
   if (succession !== null) return succession;
-  const original = head === null ? null : await originalOfClone(replica, reader, head);
+  const original = head === null ? null : await originalOfClone(replica, reader, head, askedMs);
   if (original !== null) return ahead(original);
   if (head !== null) return compare(replica, head);
   if (row !== "none" && row.writerEpoch === 0)
