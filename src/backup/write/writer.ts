@@ -191,16 +191,21 @@ export class BackupWriter implements GroupBackup {
     throw new StrongroomError(this.isStopped ? "NODE_STOPPING" : "NODE_NOT_LEADER");
   }
 
-  /**
-   * Waits for `work`, but only briefly while uploads are failing. @returns true if it succeeded.
-   */
+  /** True if uploads are failing, or if a stopping leader lacks the log that it needs to begin. */
+  private isObstructed({ upload }: LeaderBackup): boolean {
+    if (this.context.jobs.entries.errorOlderThan(waitsMs.failure) !== null) return true;
+    const isLogSilent = this.replica.cluster?.isRenewed === false;
+    return this.finishBeganMs !== null && upload === null && isLogSilent;
+  }
+
+  /** Waits for `work`, but only briefly if it is obstructed. @returns true if it succeeded. */
   private async waitFor(
     leaderBackup: LeaderBackup,
     ms: number,
     work: () => Promise<unknown>,
   ): Promise<boolean> {
     const { scope } = leaderBackup;
-    const { jobs, wake } = this.context;
+    const { wake } = this.context;
     const beganMs = scope.monotonicMs;
     let outcome: boolean | null = null;
     const end = (succeeded: boolean) => (): void => {
@@ -209,7 +214,7 @@ export class BackupWriter implements GroupBackup {
     };
     work().then(end(true), end(false));
     const limitMs = (): number =>
-      jobs.entries.errorOlderThan(waitsMs.failure) === null ? ms : Math.min(ms, waitsMs.retry);
+      this.isObstructed(leaderBackup) ? Math.min(ms, waitsMs.retry) : ms;
     const isOver = (): boolean => outcome !== null || scope.monotonicMs - beganMs > limitMs();
     await scope.until(isOver).catch(() => {});
     return outcome === true;

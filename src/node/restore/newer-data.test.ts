@@ -140,6 +140,23 @@ test("stop: a leader without a majority stops, and completes its backup", {
   expect(await rig.restored({}, (one) => one.run("get", "k"))).toContain("acknowledged");
 });
 
+test("stop: a new leader without a majority does not wait for its backup to begin", async () => {
+  const rig = new BackupRig(new MemoryObjects());
+  const cluster = new TestCluster();
+  const first = await cluster.open("a", rig.options, rig.deps);
+  const next = await cluster.open("b", rig.options, rig.deps);
+  await shipped(first);
+  const log = [...cluster.group.members].find(({ self }) => self.nodeId === "b") as object;
+  Object.assign(log, { barrier: () => new Promise(() => {}) });
+  await first.node.close();
+  await until(() => next.node.status().backup?.state === "starting");
+  Object.assign(log, { isRenewed: false });
+  const beganMs = Date.now();
+  await next.node.cluster?.stepAside();
+  expect(Date.now() - beganMs).toBeLessThan(2000);
+  expect(next.alarms.join()).toContain("BACKUP_INCOMPLETE");
+});
+
 test("stop: a node says so if the backup lacks its last writes", async () => {
   const objects = new MemoryObjects();
   const single = await new BackupRig(objects).open(new MemoryDisk());
