@@ -4,6 +4,7 @@
  */
 import { isStrongroomError } from "../base/errors.ts";
 import type { NodeStatus } from "../replica/api/api.ts";
+import { obstacleToWrites } from "../replica/api/handover.ts";
 import type { NodeSystem } from "../replica/node-context.ts";
 import { statusCall } from "../replica/status.ts";
 import { type ClusterLog, liveOthers, type Member } from "../storage/log/cluster-log.ts";
@@ -36,6 +37,5 @@ export function peersOf(node: Asker, log: ClusterLog): Promise<Peer[]> {
 /** True if the node may become the leader, and would then accept writes. */
 export const acceptsWrites = (status: NodeStatus | null): boolean =>
   status?.state === "serving" &&
-  status.writesRefused === undefined &&
-  !status.isStoreStalled &&
+  obstacleToWrites(status) === undefined &&
   !status.cluster?.neverLeads;

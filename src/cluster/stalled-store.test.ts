@@ -1,20 +1,32 @@
 // Goal: a leader whose store disk hangs says so, and hands over to a node whose disk works.
 // Method: whole nodes on a shared log in memory. The flushes of some stores wait for the test.
 // @module-tag virtual-time
-import { expect, test, vi } from "vitest";
+import { assert, expect, test, vi } from "vitest";
 import type { TestNode } from "../node/testing/harness.ts";
+import { keepAliveTime } from "../platform/process/scheduler.ts";
 import { pause } from "../platform/testing/wait.ts";
+import { transferLeadership } from "../replica/api/handover.ts";
 import type { Replica } from "../replica/replica.ts";
+import type { Member } from "../storage/log/cluster-log.ts";
 import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "./testing/nodes.ts";
 
-/** @returns a function that lets the disk respond again. */
-function stall({ node }: TestNode): () => void {
-  const { store } = (node as unknown as { replica: Replica }).replica;
+const storeOf = ({ node }: TestNode) => (node as unknown as { replica: Replica }).replica.store;
+
+function delayFlushes(one: TestNode, delay: () => Promise<void>): Disposable {
+  const store = storeOf(one);
   const flush = store.flush.bind(store);
+  return vi.spyOn(store, "flush").mockImplementation((...all) => delay().then(() => flush(...all)));
+}
+
+/** @returns a function that lets the disk respond again. */
+function stall(one: TestNode): () => void {
   const { promise, resolve } = Promise.withResolvers<void>();
-  vi.spyOn(store, "flush").mockImplementation((...all) => promise.then(() => flush(...all)));
+  delayFlushes(one, () => promise);
   return resolve;
 }
+
+const termsOf = (nodes: readonly TestNode[]): number =>
+  nodes.reduce((sum, { node }) => sum + (node.status().cluster?.timesLed ?? 0), 0);
 
 const isStalled = ({ node }: TestNode): boolean => node.status().isStoreStalled === true;
 
@@ -36,8 +48,12 @@ test("stalled store: the leader hands over to the node whose disk works", async 
   expect(nodes.map(({ node }) => node.cluster?.leads)).toEqual([false, false, true]);
   expect(await c.run("set", "k", "w")).toBe("+OK\r\n");
   expect(a.alarms.filter((one) => one.startsWith("store-stalled"))).toHaveLength(1);
+  const { cluster } = c.node;
+  assert(cluster !== null);
+  const back = cluster.members.find(({ nodeId }) => nodeId === "a") as Member;
+  await expect(transferLeadership(keepAliveTime, cluster, back)).rejects.toThrow(/stalled/);
   for (const resume of resumes) resume();
-  await pause(200);
+  await pause(1000);
   await inStep(nodes);
   expect(nodes.map(isStalled)).toEqual([false, false, false]);
   expect(hashOf(a)).toBe(hashOf(c));
@@ -53,5 +69,45 @@ test("stalled store: the leader keeps its role if all disks hang", async () => {
   expect(nodes.map(isStalled)).toEqual([true, true, true]);
   expect([(await leaderOf(nodes)) === a, a.node.status().cluster?.timesLed]).toEqual([true, 1]);
   for (const resume of resumes) resume();
+  await closeAll(nodes);
+});
+
+test("stalled store: the role does not go round if all disks are slow", async () => {
+  const nodes = await threeNodes();
+  const slow = nodes.map((one, n) => delayFlushes(one, () => pause(45_000 + 4000 * n)));
+  for (let second = 0; second < 300; second++) {
+    await (await leaderOf(nodes)).run("incr", "n");
+    await pause(1000);
+  }
+  expect([termsOf(nodes), ...nodes.map(isStalled)]).toEqual([1, true, true, true]);
+  for (const one of slow) one[Symbol.dispose]();
+  await pause(60_000);
+  await closeAll(nodes);
+});
+
+test("stalled store: the alarm of an idle node ends without another flush", async () => {
+  const a = await new TestCluster().open("a");
+  await pause(5000);
+  using _ = delayFlushes(a, () => pause(40_000));
+  await a.run("set", "k", "v");
+  await pause(60_000);
+  expect(isStalled(a)).toBe(true);
+  await pause(300_000);
+  expect(isStalled(a)).toBe(false);
+  await a.node.close();
+});
+
+test("stalled store: a flush that waits only for the CPU is no reason to hand over", async () => {
+  const nodes = await threeNodes();
+  const store = storeOf(nodes[0]);
+  const flush = store.flush.bind(store);
+  // Indexing follows the write, and shares the event loop with the clients.
+  const slowIndexing = vi.spyOn(store, "flush");
+  slowIndexing.mockImplementation((...all) => flush(...all).then(() => pause(50_000)));
+  await nodes[0].run("set", "k", "v");
+  await pause(45_000);
+  expect([termsOf(nodes), isStalled(nodes[0])]).toEqual([1, false]);
+  slowIndexing.mockRestore();
+  await pause(10_000);
   await closeAll(nodes);
 });

@@ -105,7 +105,7 @@ export interface NodeStatus {
    * Present while the node builds search indexes that existed before, for example after a start.
    */
   readonly rebuildsSearch?: true;
-  /** Present while a flush is overdue. The admin port reports it as an alarm instead. */
+  /** Present while the disk hangs. The admin port reports it as an alarm instead. */
   readonly isStoreStalled?: true;
   /** The admin port omits it here, and reports it with each member. */
   readonly scrub?: ScrubStatus;

@@ -6,10 +6,12 @@
  * success, because the two would otherwise keep deposing each other's successors.
  * @module
  */
+
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { RetryPorts } from "../../base/retry.ts";
 import { waitUntil } from "../../base/wait-until.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
+import type { NodeStatus } from "./api.ts";
 import type { ClusterMembership, ClusterView } from "./peer-api.ts";
 import { definePeerCall } from "./peer-call.ts";
 
@@ -25,6 +27,10 @@ export const resignCall = definePeerCall(
   (view: ClusterView, successor: string) => view.resign(String(successor)),
 );
 
+/** The reason why a node would refuse or hold writes as the leader, if there is one. */
+export const obstacleToWrites = (status: NodeStatus): string | undefined =>
+  status.writesRefused ?? (status.isStoreStalled && "its store is stalled");
+
 /**
  * Resolves once `successor`, which may be this node, has accepted writes as the leader.
  * @throws CLUSTER_NO_SUCCESSOR, CLUSTER_HANDOVER_FAILED; PEER_UNREACHABLE if the successor is down.
@@ -39,7 +45,8 @@ export async function transferLeadership(
   let timesLedBefore: number | undefined;
   const policy = { ...electionWait, progress: () => resignations };
   const leads = await waitUntil(ports, policy, async () => {
-    const { state, cluster, writesRefused } = await view.statusOf(successor);
+    const status = await view.statusOf(successor);
+    const { state, cluster } = status;
     if (state !== "serving")
       throw new StrongroomError("CLUSTER_NO_SUCCESSOR", `node ${nodeId} is ${state}`);
     if (cluster?.neverLeads && cluster.role !== "leader")
@@ -52,8 +59,9 @@ export async function transferLeadership(
     if (timesLed > timesLedBefore) return true;
     try {
       // Such a successor would make the whole group refuse writes until it resigns.
-      if (writesRefused !== undefined && (await view.statusOf(leader)).writesRefused === undefined)
-        throw new StrongroomError("CLUSTER_NO_SUCCESSOR", `node ${nodeId}: ${writesRefused}`);
+      const obstacle = obstacleToWrites(status);
+      if (obstacle !== undefined && obstacleToWrites(await view.statusOf(leader)) === undefined)
+        throw new StrongroomError("CLUSTER_NO_SUCCESSOR", `node ${nodeId}: ${obstacle}`);
       if (resignations < resignationsMax) {
         // A node that has already resigned declines the call.
         await view.peers.atLeader(resignCall, incarnation, { waitMs: 0 });

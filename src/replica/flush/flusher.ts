@@ -167,6 +167,10 @@ export class Flusher implements FrozenEntryObserver {
    */
   flushes = 0;
   lastTookMs = -1;
+  /** True while the current run waits for the disk, as opposed to the log or the event loop. */
+  isWriting = false;
+  /** Number of runs that have been written. */
+  writes = 0;
   private readonly deps: FlusherDeps;
   /** Encoder of the current run. */
   private encoder: Encoder | null = null;
@@ -288,11 +292,6 @@ export class Flusher implements FrozenEntryObserver {
     if (this.deps.mayFlush() && !this.failing) await this.flush().catch(() => {});
   }
 
-  /** Identifies the flush that is in progress, or is null if there is none. */
-  get currentRun(): object | null {
-    return this.under;
-  }
-
   /** True after a flush failed, until one succeeds. */
   get failing(): boolean {
     return this.retryAtMs !== 0;
@@ -352,8 +351,10 @@ export class Flusher implements FrozenEntryObserver {
       this.deps.controlsAfter(run);
       const logged = this.deps.untilLogged();
       if (logged !== null) await logged;
+      this.isWriting = true;
       await store.flush(run, commit, () => this.written());
     } catch (error) {
+      this.isWriting = false;
       store.discard(run);
       for (const id of frozen) resident.markFlushFailed(id);
       if (!isStrongroomError(error, "STORE_DISK_FULL")) this.stopped = true;
@@ -374,6 +375,8 @@ export class Flusher implements FrozenEntryObserver {
   }
 
   private written(): void {
+    this.isWriting = false;
+    this.writes++;
     this.backlogMax *= 2;
     if (this.deps.databases.resident.dirty.length > backlogRecordsMax) this.deps.idle();
   }
