@@ -1,9 +1,11 @@
 /**
  * A standby that runs through a whole walk. It is restarted only where
  * docs/operations/second-site.md asks for that: for other KEKs, another destination or timeline.
+ * It gets a new directory if another group has survived a shrink.
  * @module
  */
 import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
 import { commandOf } from "../support/program.ts";
 import { adminOf, type Cluster, type Node } from "./cluster.ts";
 import type { Operator } from "./operator.ts";
@@ -26,6 +28,7 @@ export class Standby {
   private readonly cluster: Cluster;
   private node: Node | null = null;
   private timeline = "";
+  private clusterId = "";
   /** What the running process was started with. */
   private settings = "";
 
@@ -38,8 +41,9 @@ export class Standby {
     const { cluster } = this;
     const { site, groups } = cluster;
     if (groups.length > 1) return;
-    const { appliedIndex } = (await adminOf(await cluster.leaderOf(groups[0])).status()).node;
-    const { host } = await this.followCurrent();
+    const status = await adminOf(await cluster.leaderOf(groups[0])).status();
+    const { appliedIndex, clusterId } = status.node;
+    const { host } = await this.followCurrent(clusterId);
     await site.eventually(`the standby has entry ${appliedIndex}`, async () => {
       const metrics = await (await fetch(`http://${host}:${healthPort}/metrics`)).text();
       const index = Number(/^strongroom_standby_applied_index (\d+)/m.exec(metrics)?.[1]);
@@ -47,7 +51,7 @@ export class Standby {
     });
   }
 
-  private async followCurrent(): Promise<Node> {
+  private async followCurrent(clusterId: string): Promise<Node> {
     const { cluster } = this;
     this.node ??= addOutsider(cluster, { isSingleNode: true });
     const { name, host, config, dataDir } = this.node;
@@ -56,6 +60,8 @@ export class Standby {
     if (settings === this.settings) return this.node;
     this.settings = settings;
     await cluster.site.stop(name, "SIGKILL");
+    if (clusterId !== this.clusterId) rmSync(dataDir, { recursive: true, force: true });
+    this.clusterId = clusterId;
     cluster.configure(this.node);
     const health = `--health-bind ${host} --health-port ${healthPort} --health-metrics yes`;
     const line = `backup restore --follow --timeline ${this.timeline} ${health}`;
