@@ -95,6 +95,8 @@ async function enableClusterMode(port: number): Promise<void> {
 
 const options = optionsOrExit();
 const { dataDir } = options;
+// The logs and lists of this script get the same modes as the files of the nodes.
+process.umask(0o077);
 mkdirSync(dataDir, { recursive: true, mode: 0o700 });
 // Without this lock, a second launcher would kill the first one's processes as orphans.
 if (lockFile(`${dataDir}/cluster.lock`, null) === null) {

@@ -5,6 +5,7 @@
 directory=$1
 signal=$2
 shift 2
+umask 077
 trap '' HUP INT TERM PIPE
 "$@" </dev/null >"$directory/server.log" 2>&1 &
 server=$!

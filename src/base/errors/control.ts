@@ -10,8 +10,8 @@ export const controlErrors = {
     what: "no KEK is configured, but the data is encrypted or will be",
     kept: "no data was created or changed",
     todo:
-      "start with --kek file:PATH or --kek env:NAME; for a new database, `strongroom keygen " +
-      "--out PATH` creates a key file",
+      "start with --kek file:PATH or --kek env:NAME, and give every node of a cluster the same " +
+      "KEKs; for a new database, `strongroom keygen --out PATH` creates a key file",
   },
   KEY_WRAP_DAMAGED: {
     retryable: false,

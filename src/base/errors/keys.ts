@@ -161,7 +161,9 @@ export const keyErrors = {
     retryable: false,
     what: "the KEK's key file or environment variable does not exist",
     kept: "the data directory was not changed, and no new key was created",
-    todo: "restore the key file or variable from your copy: without it the data cannot be read",
+    todo:
+      "check the name, and write $HOME instead of ~ in a path; otherwise restore the key file or " +
+      "variable from your copy: without it the data cannot be read",
   },
   KEK_PERMISSIONS: {
     retryable: false,
