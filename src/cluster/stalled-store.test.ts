@@ -8,6 +8,7 @@ import { pause } from "../platform/testing/wait.ts";
 import { transferLeadership } from "../replica/api/handover.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { Member } from "../storage/log/cluster-log.ts";
+import type { JobExecutor } from "../storage/store/segments/worker/jobs.ts";
 import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "./testing/nodes.ts";
 
 const storeOf = ({ node }: TestNode) => (node as unknown as { replica: Replica }).replica.store;
@@ -60,6 +61,30 @@ test("stalled store: the leader hands over to the node whose disk works", async 
   await closeAll(nodes);
 });
 
+test("stalled store: the leader hands over if its disk hangs in a write of the manifest", async () => {
+  const cluster = new TestCluster();
+  const nodes = [];
+  // In a large segment, only the last step of a flush writes the manifest.
+  for (const name of ["a", "b"]) nodes.push(await cluster.open(name, { segmentBytes: 8 << 20 }));
+  const [a, b] = nodes;
+  await a.run("set", "k", "v");
+  await pause(5000);
+  const { executor } = storeOf(a) as unknown as { executor: JobExecutor };
+  const run = executor.run.bind(executor);
+  const { promise, resolve } = Promise.withResolvers<void>();
+  let hangs = false;
+  vi.spyOn(executor, "run").mockImplementation(async (job) => {
+    hangs ||= job.type === "replace";
+    if (hangs) await promise;
+    return run(job);
+  });
+  while (!hangs) await Promise.all([a.run("incr", "n"), pause(1000)]);
+  await pause(41_000);
+  expect([isStalled(a), b.node.cluster?.leads]).toEqual([true, true]);
+  resolve();
+  await closeAll(nodes);
+});
+
 test("stalled store: the leader keeps its role if all disks hang", async () => {
   const nodes = await threeNodes();
   const [a] = nodes;
@@ -103,7 +128,11 @@ test("stalled store: a flush that waits only for the CPU is no reason to hand ov
   const flush = store.flush.bind(store);
   // Indexing follows the write, and shares the event loop with the clients.
   const slowIndexing = vi.spyOn(store, "flush");
-  slowIndexing.mockImplementation((...all) => flush(...all).then(() => pause(50_000)));
+  slowIndexing.mockImplementation(async (run, commit, onStep) => {
+    await flush(run, commit);
+    onStep?.("index");
+    await pause(50_000);
+  });
   await nodes[0].run("set", "k", "v");
   await pause(45_000);
   expect([termsOf(nodes), isStalled(nodes[0])]).toEqual([1, false]);

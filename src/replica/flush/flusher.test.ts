@@ -40,14 +40,14 @@ test("flush: writers of many new keys wait until the run before them is written"
   const { store, engine } = replicaOf(opened);
   const flush = store.flush.bind(store);
   const busy: boolean[] = [];
-  vi.spyOn(store, "flush").mockImplementationOnce(async (run, commit, written) => {
+  vi.spyOn(store, "flush").mockImplementationOnce(async (run, commit, onStep) => {
     for (let part = 0; part < 14; part++) {
       busy.push(engine.busy);
       await opened.run("mset", ...Array.from({ length: 20_000 }, (_, n) => `${part}:${n}`));
     }
     await flush(run, commit, () => {
       busy.push(engine.busy);
-      written?.();
+      onStep?.("index");
       busy.push(engine.busy);
     });
     await opened.run("flushall");

@@ -43,7 +43,7 @@ import type { PhysicalKeys } from "../../crypto/physical-keys.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import { flag } from "../../state/keyspace/resident/entries.ts";
 import type { FrozenEntryObserver } from "../../state/keyspace/resident/ports.ts";
-import type { CommitMeta, RunBuilder, Store } from "../../storage/store/store.ts";
+import type { CommitMeta, FlushStep, RunBuilder, Store } from "../../storage/store/store.ts";
 import { Encoder } from "./record-encoder.ts";
 
 const none = new Int32Array(0);
@@ -352,14 +352,15 @@ export class Flusher implements FrozenEntryObserver {
       const logged = this.deps.untilLogged();
       if (logged !== null) await logged;
       this.isWriting = true;
-      await store.flush(run, commit, () => this.written());
+      await store.flush(run, commit, (step) => this.began(step));
     } catch (error) {
-      this.isWriting = false;
       store.discard(run);
       for (const id of frozen) resident.markFlushFailed(id);
       if (!isStrongroomError(error, "STORE_DISK_FULL")) this.stopped = true;
       this.retryAtMs = clock.monotonicMs() + fullPauseMs;
       throw error;
+    } finally {
+      this.isWriting = false;
     }
     for (let at = 0; at < frozen.length; at++) {
       this.keepAccesses(frozen[at]);
@@ -374,8 +375,9 @@ export class Flusher implements FrozenEntryObserver {
     this.deps.flushed(commit.appliedIndex);
   }
 
-  private written(): void {
-    this.isWriting = false;
+  private began(step: FlushStep): void {
+    this.isWriting = step === "manifest";
+    if (this.isWriting) return;
     this.writes++;
     this.backlogMax *= 2;
     if (this.deps.databases.resident.dirty.length > backlogRecordsMax) this.deps.idle();

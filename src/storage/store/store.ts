@@ -17,6 +17,10 @@ export type CommitMeta = Omit<CommitFields, "number">;
 /** The last durable commit; number 0 is the empty store. */
 export type Commit = CommitFields;
 
+/** After its write, a flush indexes the run. It then sometimes waits for the disk once more. */
+export type FlushStep = "index" | "manifest";
+export type FlushListener = (step: FlushStep) => void;
+
 export const emptyCommit: Commit = {
   number: 0,
   appliedIndex: 0,
@@ -251,12 +255,12 @@ export interface Store {
   discard(run: RunBuilder): void;
   /**
    * Makes a run durable and indexes it. Calls are processed in order.
-   * @param written - Called between the two.
+   * @param onStep - Called when a further step begins, once the run is durable.
    * @throws STORE_DISK_FULL: nothing was lost, and the run may be flushed again.
    * @throws STORE_WRITE_FAILED: it is unknown which data is durable. All later calls fail until a
    *   restart.
    */
-  flush(run: RunBuilder, commit: CommitMeta, written?: () => void): Promise<void>;
+  flush(run: RunBuilder, commit: CommitMeta, onStep?: FlushListener): Promise<void>;
   /** Returns the rows of all tables as of `durable`, without deleted ones. */
   controls(): Iterable<ControlRecord>;
   stats(): StoreStats;

@@ -14,6 +14,7 @@ import type {
   CommitMeta,
   ControlRecord,
   Fetcher,
+  FlushListener,
   OpenedRecord,
   RunBuilder,
   Store,
@@ -386,7 +387,7 @@ export class SegmentStore implements Store {
     });
   }
 
-  flush(run: RunBuilder, commit: CommitMeta, written?: () => void): Promise<void> {
+  flush(run: RunBuilder, commit: CommitMeta, onStep?: FlushListener): Promise<void> {
     assert(
       run instanceof SegmentRun && !run.busy,
       "the run belongs to another store or is in flight",
@@ -395,7 +396,7 @@ export class SegmentStore implements Store {
     run.busy = true;
     const stream = this.streams.get(run);
     const turn = stream?.turn ?? this.queue;
-    const result = turn.then(() => this.flushNow(run, commit, stream ?? null, written));
+    const result = turn.then(() => this.flushNow(run, commit, stream ?? null, onStep));
     if (stream === undefined) this.queue = result.catch(() => {});
     return result;
   }
@@ -404,11 +405,11 @@ export class SegmentStore implements Store {
     run: SegmentRun,
     commit: CommitMeta,
     stream: StreamedRun | null,
-    written?: () => void,
+    onStep?: FlushListener,
   ) {
     try {
       if (this.recovered !== null) await this.repair();
-      await this.flusher.flush(run, commit, stream, written);
+      await this.flusher.flush(run, commit, stream, onStep);
     } finally {
       run.busy = false;
       this.endStream(run);

@@ -10,7 +10,7 @@ import { isStrongroomError, StrongroomError } from "../../../../base/errors.ts";
 import type { Random, Scheduler } from "../../../../base/ports.ts";
 import { commitBytes } from "../../../../formats/codec/record.ts";
 import { alignUp, blockBytes, frameHeaderBytes } from "../../../../formats/files/framing.ts";
-import type { Commit, CommitMeta } from "../../store.ts";
+import type { Commit, CommitMeta, FlushListener } from "../../store.ts";
 import type { PageCacheWarmer } from "../read/page-cache-warmer.ts";
 import type { ManifestWriter, StoreKeysAndPaths } from "../state/manifest-writer.ts";
 import { forgetKeys, newSegment } from "../state/new-segment.ts";
@@ -100,7 +100,7 @@ export class RunFlusher {
     run: SegmentRun,
     meta: CommitMeta,
     stream: StreamedRun | null,
-    written?: () => void,
+    onStep?: FlushListener,
   ): Promise<void> {
     if (this.failure !== null) throw this.failure;
     await stream?.stop();
@@ -130,14 +130,15 @@ export class RunFlusher {
     segment.length = outcome.length;
     segment.lastMac = Buffer.from(outcome.mac);
     this.storeState.nextSequence += run.records;
-    written?.();
+    onStep?.("index");
     await indexRun(this.storeState, segment, run.buffer, outcome.places, this.input.scheduler);
     detachBuffer(outcome.places);
     this.durable = commit;
     this.durableMac = segment.lastMac;
+    if (commit.commitTs - this.listedTs < unlistedMax) return;
+    onStep?.("manifest");
     // The run is durable whether or not this succeeds.
-    if (commit.commitTs - this.listedTs >= unlistedMax)
-      await this.manifestWriter.exclusive(() => this.writeManifest()).catch(() => {});
+    await this.manifestWriter.exclusive(() => this.writeManifest()).catch(() => {});
   }
 
   /** Starts to write a run while it is still being filled, once earlier flushes are done. */
