@@ -89,3 +89,27 @@ test("log: a closed log does not confirm an entry for lack of other copies", asy
   const read = { index: 2 as LogIndex, entry: Buffer.from("flipped") };
   expect(await etcd.outcomeOf(agreedCopy(log, read))).toBe("LOG_CLOSED");
 });
+
+test.for([
+  ["a valid lease", 0, 3000],
+  ["a lapsed lease", 60_000, 500],
+] as const)(
+  "log: closing with %s waits briefly for a silent etcd",
+  async ([, silentMs, waitMs]) => {
+    const etcd = new ModelEtcd();
+    const { log, follow } = await logOn(etcd);
+    await follow();
+    vi.spyOn(etcd as unknown as { receive(): unknown }, "receive").mockReturnValue(
+      new Promise(() => {}),
+    );
+    await etcd.time.advance(silentMs);
+    let isClosed = false;
+    void log.close().then(() => {
+      isClosed = true;
+    });
+    await etcd.time.advance(waitMs - 100);
+    expect(isClosed).toBe(false);
+    await etcd.time.advance(200);
+    expect(isClosed).toBe(true);
+  },
+);

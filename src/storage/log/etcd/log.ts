@@ -59,6 +59,8 @@ interface EtcdLogOptions {
 
 /** How long a stopping node waits for its appends and for etcd. */
 const closeTimeoutMs = 3000;
+/** After a lease has lapsed, etcd is probably silent, and a shutdown may have little time left. */
+const lapsedCloseTimeoutMs = 500;
 const retryMs = 20;
 /** How long a node that is freeing space in a full etcd waits for the other nodes to respond. */
 const askMsMax = 3000;
@@ -449,7 +451,8 @@ export class EtcdLog implements ClusterLog {
   private async end(): Promise<void> {
     this.appender.close();
     const left = this.resign().then(() => this.leave());
-    await withTimeout(this.options.scheduler, closeTimeoutMs, left);
+    const waitMs = this.isRenewed ? closeTimeoutMs : lapsedCloseTimeoutMs;
+    await withTimeout(this.options.scheduler, waitMs, left);
     this.abandon();
   }
 
