@@ -4,8 +4,13 @@
 // @module-tag virtual-time
 
 import { expect, test } from "vitest";
+import { StrongroomError } from "../base/errors.ts";
 import { entryHeaderIn } from "../formats/codec/log-entry.ts";
-
+import { pause, until } from "../platform/testing/wait.ts";
+import { call } from "../replica/api/call.ts";
+import { Args } from "../state/commands/args.ts";
+import type { CommandSpec } from "../state/commands/command.ts";
+import { commandNamed } from "../state/commands/table.ts";
 import { Leadership } from "./leadership.ts";
 import { closeAll, inStep, leaderOf, TestCluster } from "./testing/nodes.ts";
 
@@ -75,4 +80,33 @@ test("leadership: a write is late only if the node was free to read the log's re
   expect(lateAfterMs(100)).toBe(5100);
   expect(lateAfterMs(100, 10), "with a part per second").toBe(15_100);
   expect(lateAfterMs(900)).toBeGreaterThan(15_000);
+});
+
+test.for([
+  ["succeeds", "v"],
+  ["fails", "NODE_NOT_LEADER"],
+])("leadership: a read waits for a new leader's first entry, which %s", async ([end, expected]) => {
+  const cluster = new TestCluster();
+  const { group } = cluster;
+  const one = await cluster.open("a");
+  await one.run("set", "k", "v");
+  group.attempted = () => {
+    group.answers = false;
+  };
+  cluster.depose();
+  await until(() => !group.answers);
+  group.attempted = () => {};
+  let outcome: string | undefined;
+  const read = call(one.node.engine, commandNamed("get") as CommandSpec, 0, Args.of("k"), {
+    late: () => new StrongroomError("NODE_NOT_LEADER"),
+  });
+  void read.then(String, (error) => error.code).then((found) => (outcome = found));
+  await pause(500);
+  expect([one.node.cluster?.leads, outcome]).toEqual([true, undefined]);
+  if (end === "fails") cluster.depose();
+  group.answers = true;
+  group.changed();
+  await until(() => outcome !== undefined);
+  expect(outcome).toBe(expected);
+  await one.node.close();
 });

@@ -79,6 +79,7 @@ import { ColdReads } from "./prepare/cold-reads.ts";
 import { WritePreloader } from "./prepare/preload.ts";
 import { WriteSubmitter } from "./prepare/submit.ts";
 import type { Proposer } from "./propose/proposer.ts";
+import { mayReadNow, untilReadable } from "./read/barrier.ts";
 import { ReadRunner, type ReadRunnerDeps } from "./read/read-runner.ts";
 import { type Token, watchInterrupted } from "./read/watched-keys.ts";
 import type { RecordLoader } from "./records/record-loader.ts";
@@ -309,7 +310,7 @@ export class GroupEngine implements Engine {
     if (spec.changesNothing === undefined) return false;
     if (!this.reads.changesNothing(client, spec, db, args, wait)) return false;
     // SET NX is refused where any other write is, and never sees stale data, even after READONLY.
-    return !spec.flags.includes("write") || (this.deps.log.mayRead && acceptsWrites(this.deps));
+    return !spec.flags.includes("write") || (mayReadNow(this.deps) && acceptsWrites(this.deps));
   }
 
   read(
@@ -395,9 +396,8 @@ export class GroupEngine implements Engine {
   }
 
   mayRead(client: BarrierClient): boolean {
-    const { log } = this.deps;
-    if (log.mayRead) return true;
-    log.barrier().then(
+    if (mayReadNow(this.deps)) return true;
+    untilReadable(this.deps).then(
       () => client.readReady(),
       // The log is closed or another node is the leader, so this node cannot answer.
       () => (client.readRefused === undefined ? client.abandon?.() : client.readRefused()),

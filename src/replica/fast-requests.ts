@@ -18,6 +18,7 @@ import type { Client, FastOutput, FastPathApi } from "./api/engine-api.ts";
 import { type AdmissionDeps, acceptsWrites } from "./prepare/admission.ts";
 import type { WritePreloader } from "./prepare/preload.ts";
 import type { EncodedWrites, Proposer } from "./propose/proposer.ts";
+import { mayReadNow } from "./read/barrier.ts";
 import type { CommandBlocks } from "./shared/command-blocks.ts";
 
 interface FastRequestsDeps extends AdmissionDeps {
@@ -68,8 +69,8 @@ export class FastRequests implements FastPathApi, EncodedWrites {
 
   read(client: Client, db: number, from: number, to: number, output: FastOutput): number {
     const { path, scanned, reads } = this;
-    const { log, blocks, activity } = this.deps;
-    if (!log.mayRead || blocks.mayBlock || reads.horizonMs !== 0) return 0;
+    const { blocks, activity } = this.deps;
+    if (!mayReadNow(this.deps) || blocks.mayBlock || reads.horizonMs !== 0) return 0;
     let end = to;
     // A write that changes nothing must still be refused where any other write would be.
     if (!acceptsWrites(this.deps)) for (end = from; end < to && scanned.isRead(end); ) end++;

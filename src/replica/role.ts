@@ -25,7 +25,8 @@
  *    and therefore a new subkey, so it cannot repeat a nonce of an earlier term.
  * 3. A new leader ends the waits of the previous leader's blocked clients before any client's
  *    write. A push would otherwise give its element to a client that can no longer receive it.
- * 4. A handover refuses only new writes, so it leaves no accepted write in doubt.
+ * 4. A new leader answers no read before it is registered either. See `read/barrier.ts`.
+ * 5. A handover refuses only new writes, so it leaves no accepted write in doubt.
  *
  * Example: a node wins an election, and `takeOver` lets a client's SET into a held batch. The node
  * is deposed before its registration is applied, so `follow` is called instead of `lead`. The batch

@@ -22,7 +22,7 @@ type RoleState =
   /** The node is applying another node's entries. */
   | { readonly kind: "following"; readonly error: StrongroomError }
   /**
-   * The node has won the election. It accepts writes, but holds them until its session is
+   * The node has won the election. It accepts commands, but holds them until its session is
    * registered.
    */
   | { readonly kind: "taking-over"; readonly error: StrongroomError }
@@ -165,6 +165,28 @@ export class StateHolder {
   private get notLeadingReason(): StrongroomError {
     const code = this.isStopping ? "NODE_STOPPING" : "NODE_NOT_LEADER";
     return this.notLeader ?? this.haltedBy ?? new StrongroomError(code);
+  }
+
+  /**
+   * True until a new leader's first entry is in the log. Hazard: the previous leader may still drop
+   * its last entries if this node fails now, so no read may see them yet.
+   */
+  get isTakingOver(): boolean {
+    return roleOf(this.state).kind === "taking-over";
+  }
+
+  /** Resolves when the takeover has succeeded. @throws the reason why the node does not lead. */
+  untilTakenOver(): Promise<void> {
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const check = (): void => {
+      if (this.isTakingOver && !this.isStopping) return;
+      this.listeners.delete(check);
+      if (this.notLeader === null) resolve();
+      else reject(this.notLeader);
+    };
+    this.listeners.add(check);
+    check();
+    return promise;
   }
 
   /** True until the replica begins to serve or to stop, even if it has halted. */
