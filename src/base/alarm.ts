@@ -660,7 +660,8 @@ const rows = {
     severity: "warning",
     area: "service",
     endedBy: "cause",
-    message: "a flush has waited for the disk for more than 30 seconds, so writes may have to wait",
+    message:
+      "a write has waited for the disk for more than 30 seconds, so clients may have to wait",
     remedy:
       "check whether the disk of the data directory hangs or is throttled; the changes are safe " +
       "in the log",

@@ -3,7 +3,7 @@
 // Method: whole nodes with in-memory disks and a shared log in this process.
 // @module-tag virtual-time
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { entryHeaderIn } from "../formats/codec/log-entry.ts";
 import { pause, until } from "../platform/testing/wait.ts";
@@ -85,28 +85,25 @@ test("leadership: a write is late only if the node was free to read the log's re
 test.for([
   ["succeeds", "v"],
   ["fails", "NODE_NOT_LEADER"],
+  ["hangs", "NODE_NOT_LEADER"],
 ])("leadership: a read waits for a new leader's first entry, which %s", async ([end, expected]) => {
   const cluster = new TestCluster();
-  const { group } = cluster;
   const one = await cluster.open("a");
   await one.run("set", "k", "v");
-  group.attempted = () => {
-    group.answers = false;
-  };
+  const [log] = cluster.group.members;
+  const append = vi.spyOn(log, "append").mockImplementationOnce(() => {});
   cluster.depose();
-  await until(() => !group.answers);
-  group.attempted = () => {};
-  let outcome: string | undefined;
-  const read = call(one.node.engine, commandNamed("get") as CommandSpec, 0, Args.of("k"), {
-    late: () => new StrongroomError("NODE_NOT_LEADER"),
-  });
-  void read.then(String, (error) => error.code).then((found) => (outcome = found));
+  await until(() => append.mock.calls.length > 0);
+  const outcome = vi.fn();
+  const late = (): Error => new StrongroomError("NODE_NOT_LEADER");
+  call(one.node.engine, commandNamed("get") as CommandSpec, 0, Args.of("k"), { late })
+    .then(String, (error) => error.code)
+    .then(outcome, outcome);
   await pause(500);
-  expect([one.node.cluster?.leads, outcome]).toEqual([true, undefined]);
+  expect([one.node.cluster?.leads, outcome.mock.calls]).toEqual([true, []]);
+  if (end === "succeeds") log.append(...append.mock.calls[0]);
   if (end === "fails") cluster.depose();
-  group.answers = true;
-  group.changed();
-  await until(() => outcome !== undefined);
-  expect(outcome).toBe(expected);
+  await pause(end === "hangs" ? 5000 : 100);
+  expect(outcome.mock.calls).toEqual([[expected]]);
   await one.node.close();
 });

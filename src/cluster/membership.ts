@@ -354,9 +354,11 @@ export class Membership implements ClusterRole {
   }
 
   private checkLeader(): void {
-    const { state, executor, node } = this.replica;
+    const { state, executor, node, maintenance } = this.replica;
     const now = node.clock.monotonicMs();
-    const refuses = this.leadership.serves && this.refusesWrites;
+    // A stalled disk also holds up a takeover, which begins with a write of the keyring file.
+    const isInCharge = maintenance.stalls.isStalled ? this.log.leads : this.leadership.serves;
+    const refuses = isInCharge && this.refusesWrites;
     if (!executor.waiting && !refuses) this.stuckSinceMs = 0;
     else if (this.stuckSinceMs === 0) this.stuckSinceMs = now;
     const stuck = this.stuckSinceMs !== 0 && now - this.stuckSinceMs > stuckMsMax;

@@ -4,7 +4,8 @@
 import { assert, expect, test, vi } from "vitest";
 import type { TestNode } from "../node/testing/harness.ts";
 import { keepAliveTime } from "../platform/process/scheduler.ts";
-import { pause } from "../platform/testing/wait.ts";
+import type { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { pause, until } from "../platform/testing/wait.ts";
 import { transferLeadership } from "../replica/api/handover.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { Member } from "../storage/log/cluster-log.ts";
@@ -61,7 +62,7 @@ test("stalled store: the leader hands over to the node whose disk works", async 
   await closeAll(nodes);
 });
 
-test("stalled store: the leader hands over if its disk hangs in a write of the manifest", async () => {
+test("stalled store: the leader hands over if a write of the manifest hangs", async () => {
   const cluster = new TestCluster();
   const nodes = [];
   // In a large segment, only the last step of a flush writes the manifest.
@@ -82,6 +83,35 @@ test("stalled store: the leader hands over if its disk hangs in a write of the m
   await pause(41_000);
   expect([isStalled(a), b.node.cluster?.leads]).toEqual([true, true]);
   resolve();
+  await closeAll(nodes);
+});
+
+test("stalled store: a new leader hands over if its disk holds up the takeover", async () => {
+  const cluster = new TestCluster();
+  const nodes = [await cluster.open("a"), await cluster.open("b")];
+  const [a, b] = nodes;
+  await inStep(nodes);
+  const disk = cluster.disks.get("b") as MemoryDisk;
+  const replace = disk.replaceFileAsync.bind(disk);
+  const { promise, resolve } = Promise.withResolvers<void>();
+  vi.spyOn(disk, "replaceFileAsync").mockImplementation((...all) =>
+    promise.then(() => replace(...all)),
+  );
+  await pause(5000);
+  delayFlushes(b, () => promise);
+  // In the second round, the registration of the first one is still waiting.
+  for (const waitMs of [41_000, 11_000]) {
+    cluster.group.mayLead = (id) => id === "b";
+    cluster.depose();
+    await until(() => cluster.group.leader?.self.nodeId === "b");
+    cluster.group.mayLead = () => true;
+    await pause(waitMs);
+    expect([isStalled(b), a.node.cluster?.leads]).toEqual([true, true]);
+    expect(await a.run("set", "k", "v")).toBe("+OK\r\n");
+  }
+  resolve();
+  await pause(5000);
+  expect(isStalled(b)).toBe(false);
   await closeAll(nodes);
 });
 

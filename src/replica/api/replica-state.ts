@@ -175,20 +175,6 @@ export class StateHolder {
     return roleOf(this.state).kind === "taking-over";
   }
 
-  /** Resolves when the takeover has succeeded. @throws the reason why the node does not lead. */
-  untilTakenOver(): Promise<void> {
-    const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const check = (): void => {
-      if (this.isTakingOver && !this.isStopping) return;
-      this.listeners.delete(check);
-      if (this.notLeader === null) resolve();
-      else reject(this.notLeader);
-    };
-    this.listeners.add(check);
-    check();
-    return promise;
-  }
-
   /** True until the replica begins to serve or to stop, even if it has halted. */
   get isStarting(): boolean {
     const { kind } = roleOf(this.state);

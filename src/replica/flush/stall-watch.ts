@@ -1,9 +1,9 @@
 /**
- * Notices a flush that the disk does not complete, as on a volume that hangs. Such a disk reports
- * no error, and a leader keeps renewing its lease while all writers of its group wait. Hazard: a
- * slow disk looks healthy at the start of each flush, and the leader's role would go round among
- * such nodes. A store therefore stays stalled until a later write is quick. See
- * docs/decisions/0662-slow-machines.md.
+ * Notices a flush or a write of the keyring file that the disk does not complete, as on a volume
+ * that hangs. Such a disk reports no error, and a leader keeps renewing its lease while the clients
+ * of its group wait. Hazard: a slow disk looks healthy at the start of each flush, and the leader's
+ * role would go round among such nodes. A store therefore stays stalled until a later flush is
+ * quick. See docs/decisions/0662-slow-machines.md.
  * @module
  */
 import type { Alarm } from "../../base/alarm.ts";
@@ -19,11 +19,15 @@ const idleMsMax = 300_000;
 
 export class StallWatch {
   isStalled = false;
-  private readonly node: { readonly clock: Clock; readonly alarm: Alarm };
+  private readonly node: {
+    readonly clock: Clock;
+    readonly alarm: Alarm;
+    readonly keeper: { readonly isWriting: boolean };
+  };
   private readonly flusher: Pick<Flusher, "isWriting" | "writes">;
   /** A long request or a paused process says nothing about the disk. */
   private readonly time: RunningTime;
-  /** The flusher's state at the last tick, and the time at which it changed. */
+  /** The state at the last tick, and the time at which it changed. */
   private seen = { isWriting: false, writes: 0, sinceMs: 0 };
 
   constructor(node: StallWatch["node"], flusher: StallWatch["flusher"]) {
@@ -34,7 +38,8 @@ export class StallWatch {
 
   /** Call a few times per second. */
   tick(): void {
-    const { isWriting, writes } = this.flusher;
+    const { writes } = this.flusher;
+    const isWriting = this.flusher.isWriting || this.node.keeper.isWriting;
     const { seen } = this;
     const nowMs = this.time.read();
     const lastedMs = nowMs - seen.sinceMs;

@@ -3,8 +3,13 @@
  * must have committed an entry of its own term, as in section 8 of the Raft paper.
  * @module
  */
+import type { Scheduler } from "../../base/ports.ts";
+import { withTimeout } from "../../base/timeout.ts";
 import type { ReplicatedLog } from "../../storage/log/log.ts";
 import type { StateView } from "../api/replica-state.ts";
+
+/** A read waits no longer for a takeover than for a barrier in etcd. */
+const takeoverMsMax = 5000;
 
 interface BarrierDeps {
   readonly log: Pick<ReplicatedLog, "mayRead" | "barrier">;
@@ -16,9 +21,18 @@ export const mayReadNow = ({ log, state }: BarrierDeps): boolean =>
 
 /**
  * Resolves when a read that has already arrived may run.
- * @throws if the log is closed, or if another node is the leader.
+ * @throws if the log is closed or silent, or if this node is not the leader in the end.
  */
-export function untilReadable({ log, state }: BarrierDeps): Promise<void> {
+export function untilReadable(deps: BarrierDeps & { scheduler: Scheduler }): Promise<void> {
+  const { log, state, scheduler } = deps;
   if (!state.isTakingOver) return log.barrier();
-  return state.untilTakenOver().then(() => (log.mayRead ? undefined : log.barrier()));
+  return untilTakenOver(state, scheduler).then(() => (log.mayRead ? undefined : log.barrier()));
+}
+
+async function untilTakenOver(state: StateView, scheduler: Scheduler): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const unwatch = state.onChange(resolve);
+  if (!state.isStopping) await withTimeout(scheduler, takeoverMsMax, promise);
+  unwatch();
+  state.requireLeader();
 }
