@@ -275,6 +275,7 @@ export class Membership implements ClusterRole {
       // A new command block must be in effect before clients are served.
       if (this.leadership.serves && entryGuard.dropped === null) return;
       if (machine.appliedIndex >= last && this.registration.done && !this.log.leads) return;
+      this.replica.maintenance.stalls.tick();
       this.tick();
       this.replica.jobs.tick();
       await node.scheduler.delay(pollMs);
@@ -292,7 +293,7 @@ export class Membership implements ClusterRole {
     if (this.contact.tick()) this.changed();
     this.unreached.tick();
     this.shareList();
-    if (this.log.leads) this.checkLeader();
+    if (this.isElected) this.checkLeader();
     if (!this.leadership.serves || !node.keeper.exists) return;
     const { slots, identity } = engine;
     node.cluster?.groups?.publish(
@@ -353,12 +354,17 @@ export class Membership implements ClusterRole {
     return writeRefusal !== null && !isShortage(writeRefusal);
   }
 
+  /** True from the election on. A winner applies the last entries of the log before it leads. */
+  private get isElected(): boolean {
+    const { leads, leader, self } = this.log;
+    return leads || leader?.incarnation === self.incarnation;
+  }
+
   private checkLeader(): void {
     const { state, executor, node, maintenance } = this.replica;
     const now = node.clock.monotonicMs();
     // A stalled disk also holds up a takeover, which begins with a write of the keyring file.
-    const isInCharge = maintenance.stalls.isStalled ? this.log.leads : this.leadership.serves;
-    const refuses = isInCharge && this.refusesWrites;
+    const refuses = maintenance.stalls.isStalled || (this.leadership.serves && this.refusesWrites);
     if (!executor.waiting && !refuses) this.stuckSinceMs = 0;
     else if (this.stuckSinceMs === 0) this.stuckSinceMs = now;
     const stuck = this.stuckSinceMs !== 0 && now - this.stuckSinceMs > stuckMsMax;
@@ -374,7 +380,9 @@ export class Membership implements ClusterRole {
   private async handOver(): Promise<void> {
     const { state, executor } = this.replica;
     const fails = state.haltedBy !== null || executor.waiting;
-    if (fails || (await this.othersWrite())) await this.leadership.resign();
+    if (!fails && !(await this.othersWrite())) return;
+    if (this.log.leads) await this.leadership.resign();
+    else if (this.isElected) await this.log.resign();
   }
 
   private async othersWrite(): Promise<boolean> {

@@ -115,6 +115,50 @@ test("stalled store: a new leader hands over if its disk holds up the takeover",
   await closeAll(nodes);
 });
 
+test("stalled store: a node that is elected while it joins hands over too", async () => {
+  const cluster = new TestCluster();
+  const a = await cluster.open("a");
+  await (await cluster.open("b")).node.close();
+  const isElected = (): boolean => cluster.group.leader?.self.nodeId === "b";
+  const disk = cluster.disks.get("b") as MemoryDisk;
+  const replace = disk.replaceFileAsync.bind(disk);
+  const { promise, resolve } = Promise.withResolvers<void>();
+  vi.spyOn(disk, "replaceFileAsync").mockImplementation(async (...all) => {
+    if (isElected()) await promise;
+    return replace(...all);
+  });
+  cluster.group.mayLead = (id) => id === "b";
+  cluster.depose();
+  const starting = cluster.start("b");
+  await until(isElected);
+  cluster.group.mayLead = () => true;
+  await pause(41_000);
+  const hasHandedOver = a.node.cluster?.leads;
+  resolve();
+  const b = await starting;
+  await b.node.joined;
+  expect(hasHandedOver).toBe(true);
+  await closeAll([a, b]);
+});
+
+test("stalled store: a winner that is still applying the last entries resigns", async () => {
+  const cluster = new TestCluster();
+  const nodes = [await cluster.open("a"), await cluster.open("b")];
+  const [, log] = cluster.group.members;
+  const resign = vi.spyOn(log, "resign").mockResolvedValue();
+  const resume = stall(nodes[1]);
+  await nodes[0].run("set", "k", "v");
+  await pause(45_000);
+  expect([isStalled(nodes[1]), resign.mock.calls.length]).toEqual([true, 0]);
+  // Only etcd's log has this phase, in which it names the node before `leads` becomes true.
+  const elected = vi.spyOn(log, "leader", "get").mockReturnValue(log.self);
+  await pause(6000);
+  expect(resign).toHaveBeenCalledOnce();
+  elected.mockRestore();
+  resume();
+  await closeAll(nodes);
+});
+
 test("stalled store: the leader keeps its role if all disks hang", async () => {
   const nodes = await threeNodes();
   const [a] = nodes;

@@ -56,6 +56,16 @@ test("unreached leader: stays if its only follower is cut off", async () => {
   expect([handovers(), nodes[0].node.cluster?.leads]).toEqual([0, true]);
 });
 
+test("unreached leader: stays if the stores of its followers are stalled", async () => {
+  const { cluster, nodes, handovers } = await three();
+  await pause(5000);
+  for (const { node } of nodes.slice(1))
+    (node as unknown as { replica: Replica }).replica.maintenance.stalls.isStalled = true;
+  cluster.peers.filtered.add("a");
+  await pause(20_000);
+  expect([handovers(), nodes[0].node.cluster?.leads]).toEqual([0, true]);
+});
+
 test("unreached leader: each node hands over at most once if none is reachable", {
   tags: "slow",
 }, async () => {

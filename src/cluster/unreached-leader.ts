@@ -10,6 +10,7 @@ import type { Clock, Scheduler } from "../base/ports.ts";
 import { exponentialBackoff } from "../base/retry.ts";
 import { RunningTime } from "../base/running-time.ts";
 import type { NodeStatus } from "../replica/api/api.ts";
+import { obstacleToWrites } from "../replica/api/handover.ts";
 import type { Peers } from "../replica/api/peers.ts";
 import { statusCall } from "../replica/status.ts";
 import { type ClusterLog, liveOthers, type Member, mayLead } from "../storage/log/cluster-log.ts";
@@ -125,7 +126,8 @@ export class UnreachedLeader {
 
 /** A node cannot finish joining without a leader, so it counts as soon as it has caught up. */
 function couldLead(status: NodeStatus, indexMin: number): boolean {
-  const { state, writesRefused, appliedIndex, cluster } = status;
+  const { state, appliedIndex, cluster } = status;
   const hasJoined = parseError(cluster?.cutOff ?? "")?.code === "CLUSTER_CUT_OFF";
-  return state === "serving" && !writesRefused && (hasJoined || appliedIndex >= indexMin);
+  const isFit = state === "serving" && obstacleToWrites(status) === undefined;
+  return isFit && (hasJoined || appliedIndex >= indexMin);
 }

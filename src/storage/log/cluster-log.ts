@@ -148,7 +148,8 @@ export interface ClusterLog extends ReplicatedLog {
   purge(before: LogIndex): Promise<void>;
   /**
    * Hands over leadership: finishes the appends in progress, then lets another node lead. Waits at
-   * most a few seconds if the shared log is unreachable.
+   * most a few seconds if the shared log is unreachable. It also gives up an election that this
+   * node has won, but whose last entries it is still applying.
    * @param successor - Incarnation of the node that should become the leader. The others briefly
    *   wait for it.
    */

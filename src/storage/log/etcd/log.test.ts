@@ -4,7 +4,7 @@ import type { LogIndex } from "../../../base/brand.ts";
 import { agreedCopy } from "../agreed-copy.ts";
 import { openEtcdRoot } from "./open.ts";
 import { addMember, keys, other, own, self } from "./testing/group.ts";
-import { ModelEtcd } from "./testing/model.ts";
+import { changing, ModelEtcd } from "./testing/model.ts";
 
 /** `follow` returns the number of entries that the node has read when it becomes the leader. */
 async function logOn(etcd: ModelEtcd, limits = {}) {
@@ -113,3 +113,19 @@ test.for([
     expect(isClosed).toBe(true);
   },
 );
+
+test("log: a winner can resign before it has applied the last entry", async () => {
+  const etcd = new ModelEtcd();
+  const { log } = await logOn(etcd);
+  etcd.before = (transaction) => {
+    if (!changing(keys.leader)(transaction)) return;
+    etcd.before = () => {};
+    etcd.put(keys.entry(4), "\0entry");
+  };
+  const reader = log.follow(4 as LogIndex)[Symbol.asyncIterator]();
+  expect(await etcd.outcomeOf(reader.next())).toMatchObject({ value: { index: 4 } });
+  await etcd.outcomeOf(log.refresh());
+  expect([log.leads, log.leader?.incarnation]).toEqual([false, own]);
+  await etcd.outcomeOf(log.resign());
+  expect(etcd.get(keys.leader)).toBe("");
+});
