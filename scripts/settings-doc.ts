@@ -4,10 +4,12 @@
  * cannot be a mapped type, because an editor shows no documentation for a renamed property.
  * @module
  */
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { camelCase, type Setting } from "../src/settings/spec.ts";
 import { settingSections, settingsWith, settingTable } from "../src/settings/table.ts";
 import { defaultText } from "../src/settings/text.ts";
+import { evictionPolicies } from "../src/state/keyspace/resident/access.ts";
 
 export const referencePath = "docs/operations/configuration.md";
 export const optionsPath = "src/library/setting-options.ts";
@@ -64,8 +66,10 @@ function typeOf(row: Setting): string {
     case "text":
       return "string";
     case "choice":
-      // A parameter of the Redis server is a string, as it is for CONFIG SET.
-      return row.node ? row.choices.map((one) => `"${one}"`).join(" | ") : "string";
+      // A policy is a string, as it is for CONFIG SET.
+      return row.choices === evictionPolicies
+        ? "string"
+        : row.choices.map((one) => `"${one}"`).join(" | ");
     case "list":
       return row.sum ? "string | readonly string[]" : "readonly string[]";
   }

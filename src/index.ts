@@ -348,7 +348,11 @@ async function openPlaced(options: Placed, temporary: TemporaryPlace | null): Pr
     audit.note({ ...event, detail: { cluster: clusterId } });
     await auditLog?.confirmRun();
     const session = new LibraryClient(node, audit, caller);
-    for (const [name, value] of parametersOf(options)) session.server.configure(name, value);
+    const startup = { parameters: parametersOf(options), prefer: options.preferSettings };
+    await session.server.settle(startup).catch(async (error) => {
+      await node.close();
+      throw error;
+    });
     return new Strongroom(node, session, auditLog, locked, temporary);
   } catch (error) {
     audit.note({ ...event, code: codeOf(error) });

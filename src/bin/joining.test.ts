@@ -1,7 +1,5 @@
 // Goal: a node that has finished joining does not count as new again after a power failure.
 import { expect, test } from "vitest";
-import type { Settings } from "../cli/settings/resolve.ts";
-import type { StrongroomNode } from "../node/serving-node.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
 import { checkSystemCalls } from "../platform/testing/system-calls.ts";
 import { joiningPath, markJoining } from "../replica/api/data-directory.ts";
@@ -11,10 +9,9 @@ test("joining: the marker is removed durably", () =>
   checkSystemCalls(
     async (dataDir) => {
       const disk = new NodeDisk();
-      const node = { engine: { users: { isJoining: true, isKnown: true, hasNotedFile: true } } };
       markJoining(disk, dataDir);
       return () => {
-        endJoining(node as StrongroomNode, { "data-dir": dataDir } as Settings);
+        endJoining({ "data-dir": dataDir });
         expect(disk.status(joiningPath(dataDir))).toBeNull();
       };
     },

@@ -8,9 +8,9 @@ import { descriptorsLeast, shareDescriptors } from "../base/descriptors.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Logger } from "../cli/serve/logger.ts";
 import { loggableFields } from "../cli/serve/logger.ts";
-import type { Listening } from "../cli/serve/serve.ts";
+import type { ListenHooks, Listening } from "../cli/serve/serve.ts";
 import { certificatePaths, clientPortCertificates } from "../cli/settings/certificates.ts";
-import type { Settings } from "../cli/settings/resolve.ts";
+import { hasPassword, type Settings } from "../cli/settings/resolve.ts";
 import { openConfigFile } from "../cli/settings/rewrite.ts";
 import type { StrongroomNode } from "../node/open.ts";
 import { descriptorsMax } from "../platform/disk/descriptors.ts";
@@ -21,25 +21,42 @@ import { type ListenOptions, serveRedis } from "../servers/net/listen.ts";
 import { serveSentinel } from "../servers/net/sentinel-listener.ts";
 import { ClusterConnections } from "../servers/peers/cluster.ts";
 import type { PeerConnections } from "../servers/peers/network.ts";
-import type { ServerOptions } from "../servers/redis/config/options.ts";
+import type { ConfigFile, ServerOptions } from "../servers/redis/config/options.ts";
 import { commandMetrics } from "../servers/redis/server/command-metrics.ts";
 import type { RedisServer } from "../servers/redis/server/server.ts";
 import { settingNames } from "../settings/table.ts";
 import { commands } from "../state/commands/table.ts";
-import { loadUsers } from "./acl-file.ts";
-import { beginJoining, endJoining } from "./joining.ts";
-import { setParameters, shareSettings } from "./parameters.ts";
-import { storePassword } from "./password.ts";
+import { setParameters } from "./parameters.ts";
 import { hasSqsPort, openSqs } from "./sqs.ts";
+import { StoredSettings } from "./stored-settings.ts";
+
+/** Returns the file for CONFIG REWRITE, after which the options that it has corrected are known. */
+function configFileOf(path: string, stored: StoredSettings, hooks: ListenHooks): ConfigFile {
+  const file = openConfigFile(path);
+  const write: ConfigFile["write"] = async (changes, users) => {
+    const lines = await file.write(changes, users);
+    try {
+      stored.reread(hooks.reread());
+    } catch (error) {
+      hooks.logger.warn(loggableFields(error), "the next start would reject the configuration");
+    }
+    return lines;
+  };
+  return { path, write };
+}
 
 /** The settings that CONFIG shows, by their Redis names. */
-function redisSettings(settings: Settings): Omit<ServerOptions, "port" | "bind" | "unixsocket"> {
-  const { requirepass, aclfile, "data-dir": dataDir } = settings;
-  const { path, passwordDigest, renames } = settings.file;
+function redisSettings(
+  settings: Settings,
+  stored: StoredSettings,
+  hooks: ListenHooks,
+): Omit<ServerOptions, "port" | "bind" | "unixsocket"> {
+  const { aclfile, "data-dir": dataDir } = settings;
+  const { path, renames } = settings.file;
+  const aclFile = aclfile === undefined ? null : openAclFile(new NodeDisk(), aclfile, dataDir);
   return {
     maxclients: settings.maxclients,
     timeout: settings.timeout,
-    "protected-mode": settings["protected-mode"] ? "yes" : "no",
     "tcp-keepalive": settings["tcp-keepalive"],
     "enable-debug-command": settings["enable-debug-command"],
     "tls-auth-clients-user": settings["tls-auth-clients-user"],
@@ -49,10 +66,9 @@ function redisSettings(settings: Settings): Omit<ServerOptions, "port" | "bind" 
     unixsocketperm: settings.unixsocketperm === "0" ? "600" : settings.unixsocketperm.slice(-3),
     startNames: settingNames,
     renames,
-    ...(path === "" ? {} : { configFile: openConfigFile(path) }),
-    ...(passwordDigest === undefined ? {} : { passwordDigest }),
-    ...(aclfile === undefined ? {} : { aclFile: openAclFile(new NodeDisk(), aclfile, dataDir) }),
-    ...(requirepass === undefined ? {} : { requirepass }),
+    hasStartPassword: hasPassword(settings),
+    ...(path === "" ? {} : { configFile: configFileOf(path, stored, hooks) }),
+    ...(aclFile === null ? {} : { aclFile: stored.watching(aclFile) }),
   };
 }
 
@@ -112,33 +128,31 @@ function commonOptions(settings: Settings, logger: Logger, audit: Audit): Common
 /**
  * Opens all client sockets. If it throws, no socket stays open.
  * @param peers - The connections to the other nodes of a cluster.
- * @throws ACL_FILE_UNUSABLE, SERVER_DESCRIPTORS_FEW, SERVER_LISTEN_FAILED, SERVER_TLS_INVALID.
+ * @throws SERVER_DESCRIPTORS_FEW, SERVER_LISTEN_FAILED, SERVER_TLS_INVALID, and the errors of
+ *   `StoredSettings.settle`.
  */
 export async function listen(
   peers: PeerConnections | null,
   node: StrongroomNode,
   settings: Settings,
-  onCertificate: (pem: string) => void,
-  logger: Logger,
-  audit: Audit,
+  hooks: ListenHooks,
 ): Promise<Listening> {
-  const options = redisSettings(settings);
-  if (!node.engine.users.isKnown) await node.engine.userBarrier.pass("brief");
-  await beginJoining(node, settings, options, logger);
-  if (node.cluster?.leads !== false && !node.engine.users.isJoining)
-    await shareSettings(node, settings, logger);
-  await loadUsers(node, settings, options.aclFile, { logger, audit });
+  const { logger, audit } = hooks;
+  const stored = new StoredSettings(node, settings, hooks);
+  const options = redisSettings(settings, stored, hooks);
+  await node.engine.userBarrier.pass("brief");
+  await stored.settle(options.aclFile);
   const cluster =
     peers === null || node.cluster === null ? null : new ClusterConnections(peers, node.cluster);
   const clients = clientsMax(settings, logger);
   const common = commonOptions(settings, logger, audit);
-  common.certificates?.onChange(onCertificate);
+  common.certificates?.onChange(hooks.onCertificate);
   const listening = await serveRedis({
     ...common,
     engine: node.engine,
     cluster,
     commands,
-    configure: (redis) => setParameters(redis, settings, logger),
+    configure: (redis) => setParameters(redis, settings, stored.overruled.names, logger),
     settings: { ...options, clientsMax: clients },
     ...(settings.port === 0 ? {} : { port: settings.port }),
     ...(settings.unixsocket === undefined ? {} : { unixSocket: settings.unixsocket }),
@@ -163,8 +177,6 @@ export async function listen(
     cluster.serve(listening.redis);
     reportLeader(cluster.view, logger);
   }
-  await storePassword(node, logger);
-  endJoining(node, settings);
   return {
     port: settings.port === 0 ? 0 : listening.port,
     redis: listening.redis,
@@ -173,6 +185,8 @@ export async function listen(
       ...commandMetrics(listening.redis),
       sqs: { ...service.counters, connections: listener?.connections ?? 0 },
     }),
+    overruled: () => stored.overruled.labels,
+    reread: (next) => stored.reread(next),
     prepareTls: (next) => prepareTls(common, next, logger),
     close: async () => {
       // Leadership is handed over before connections are closed, so the followers' clients stay

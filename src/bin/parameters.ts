@@ -4,66 +4,38 @@
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
-import { type Logger, loggableFields } from "../cli/serve/logger.ts";
+import type { Logger } from "../cli/serve/logger.ts";
 import { clusterAddresses } from "../cli/settings/cluster.ts";
 import type { Settings } from "../cli/settings/resolve.ts";
-import type { StrongroomNode } from "../node/open.ts";
 import { applyGroupSettings } from "../servers/redis/config/group.ts";
+import { storedNames } from "../servers/redis/config/startup-options.ts";
 import type { ServerContext } from "../servers/redis/context.ts";
-
-/** The configured values of the parameters that all replicas share. */
-function sharedIn({ engine }: Pick<ServerContext, "engine">, settings: Settings) {
-  return engine.sharedSettings.names.flatMap((name): [string, string][] => {
-    const value = settings[name as keyof Settings] ?? settings.file.parameters.get(name);
-    return value === undefined ? [] : [[name, String(value)]];
-  });
-}
-
-/** Proposes the configured values of the parameters that all replicas share, if they differ. */
-export async function shareSettings(node: StrongroomNode, settings: Settings, logger: Logger) {
-  const given = sharedIn(node, settings);
-  try {
-    await node.engine.sharedSettings.set(new Map(given));
-  } catch (error) {
-    // The node serves reads even if it cannot write, for example because the disk is full.
-    logger.warn(
-      { ...loggableFields(error), parameters: given },
-      "configured parameters were not set",
-    );
-  }
-}
 
 /** Redis warns below the same limit. */
 const maxmemoryUsefulMin = 2 ** 20;
 
-const ofFlags = [
-  "maxmemory-samples",
-  "maxmemory-policy",
-  "maxmemory",
-  "notify-keyspace-events",
-] as const;
-
-/** Call before the first client can connect. @throws CONFIG_INVALID. */
-export function setParameters(server: ServerContext, settings: Settings, logger: Logger): void {
-  const { names } = server.engine.sharedSettings;
-  const own = new Map([
-    ["proto-max-bulk-len", String(settings["value-bytes-max"])],
-    ...ofFlags.map((name): [string, string] => [name, String(settings[name])]),
-    ...[...settings.file.parameters].filter(([name]) => !names.includes(name)),
-  ]);
+/**
+ * Call before the first client can connect.
+ * @param overruled - The stored settings whose options are outdated, which CONFIG REWRITE corrects.
+ * @throws CONFIG_INVALID.
+ */
+export function setParameters(
+  server: ServerContext,
+  settings: Settings,
+  overruled: readonly string[],
+  logger: Logger,
+): void {
+  const own = [...settings.file.parameters].filter(([name]) => !storedNames.includes(name));
   for (const [name, value] of own) {
     const refusal = server.settings.set(name, value);
     if (refusal !== null) throw new StrongroomError("CONFIG_INVALID", `${name}: ${refusal}`);
   }
   server.masterNames.configured = settings["sentinel-name"];
   if (settings.announce !== undefined) server.masterNames.announced = clusterAddresses(settings);
-  server.settings.rewriter.begin();
-  const before = new Map([...own.keys()].map((name) => [name, server.settings.get(name)]));
   applyGroupSettings(server);
-  const overruled = [...before, ...sharedIn(server, settings)]
-    .filter(([name, value]) => server.settings.get(name) !== value)
-    .map(([name]) => name);
-  reportWithoutEffect(settings, overruled, logger);
+  server.settings.rewriter.begin();
+  for (const name of overruled) server.settings.rewriter.touch(name);
+  reportWithoutEffect(settings, logger);
   const maxmemory = Number(server.settings.get("maxmemory"));
   if (maxmemory > 0)
     logger.info(
@@ -118,16 +90,9 @@ const insteadsOf = ({ appendfsync }: Settings): [names: RegExp, instead: string]
   [/^(logfile|syslog-enabled)$/, "The node does not write its own log file."],
 ];
 
-/** @param overruled - Parameters whose value in the database differs from the configured one. */
-function reportWithoutEffect(settings: Settings, overruled: readonly string[], logger: Logger) {
+function reportWithoutEffect(settings: Settings, logger: Logger): void {
   const { file } = settings;
-  const stored = overruled.flatMap((name) => {
-    const origin = file.origins.get(name);
-    return origin === undefined
-      ? []
-      : [{ name: `${name} (the database has a different value)`, origin }];
-  });
-  const lines = [...file.withoutEffect, ...stored];
+  const lines = file.withoutEffect;
   if (lines.length === 0) return;
   const names = [...new Set(lines.map(({ name }) => name))];
   const notes = insteadsOf(settings).filter(([of]) => names.some((name) => of.test(name)));

@@ -204,12 +204,14 @@ const parts: Parts<StrongroomNode & ServedNode> = {
     reload = request;
     if (hungUp) request();
   },
-  listen: async (node, settings, onCertificate, logger, audit) => {
+  listen: async (node, settings, hooks) => {
     const { listen } = await import("./listen.ts");
-    const listening = await listen(peers, node, settings, onCertificate, logger, audit);
+    const listening = await listen(peers, node, settings, hooks);
     isConfigured = true;
     if (isService(process.env))
-      notifyReady().catch(() => logger.error("systemd-notify failed, so systemd keeps waiting"));
+      notifyReady().catch(() =>
+        hooks.logger.error("systemd-notify failed, so systemd keeps waiting"),
+      );
     // The log's writer threads exist by now.
     const { requestShortTimeSlices } = await import("../platform/process/time-slices.ts");
     requestShortTimeSlices();

@@ -76,7 +76,8 @@ export const exitStatus = {
 } as const;
 
 /** Startup errors that can be fixed only by changing the settings or the files they refer to. */
-const ofSettings = /^(KEK|CONFIG|ENCRYPTION|ACL_FILE|DATA_DIR_OF)_|_TLS_|^NODE_ID_CHANGED$/;
+const ofSettings =
+  /^(KEK|CONFIG|ENCRYPTION|ACL_FILE|DATA_DIR_OF|RESTORE_SETTINGS)_|_TLS_|^NODE_ID_CHANGED$/;
 /** Errors after which a machine needs another command before it can start. */
 const ofMachine = /^(MACHINE|MEMBER_FILE|ETCD_PROGRAM)_|^RECOVERY_UNFINISHED$/;
 

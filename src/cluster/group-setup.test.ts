@@ -68,7 +68,8 @@ test("new group: it has the users, access keys, functions and settings at once",
   expect(await source.node.cluster?.compareGroups(0, 1)).toEqual([]);
   expect(added.node.engine.users.accessKeys).toEqual(users.accessKeys);
   expect(await added.run("fcall", "g", "0")).toBe(await source.run("fcall", "g", "0"));
-  added.node.engine.users.requireAtStart(digestOf("leaked"));
+  const { history } = added.node.engine.users;
+  expect(history.replacedIn("requirepass", digestOf("leaked").toString("hex"))).not.toBe(null);
   expect([accepts(added, "leaked"), accepts(added, "current")]).toEqual([false, true]);
   expect(added.alarms).toEqual([]);
 });
@@ -156,10 +157,10 @@ test("new group: groups that are founded together wait for the password of group
   for (const firstSlots of ["1", "2"]) Object.assign(groups.prepare().groups ?? {}, { firstSlots });
   const nodes = [await start(1, "a"), await start(2, "b")];
   expect(await Promise.all(nodes.map(isWaiting))).toEqual([true, true]);
-  users.requireAtStart(digestOf("configured"));
+  users.require(digestOf("configured"));
   isConfigured = true;
   expect(await Promise.all(nodes.map(isWaiting))).toEqual([true, true]);
-  await users.storeRequired();
+  await users.configure(new Map(), "configured");
   await Promise.all(nodes.map(({ node }) => node.joined));
   for (const node of nodes)
     expect([accepts(node, "current"), accepts(node, "configured")]).toEqual([false, true]);

@@ -18,6 +18,7 @@ import type { JobOptions } from "../base/job.ts";
 import { definePeerCall } from "../replica/api/peer-call.ts";
 import { writeRows } from "../replica/propose/own-write.ts";
 import type { Replica } from "../replica/replica.ts";
+import { isInheritedRow } from "../state/acl/directory.ts";
 import { userRules } from "../state/commands/server/user-rules.ts";
 import { CommandError } from "../state/keyspace/errors.ts";
 import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
@@ -72,7 +73,8 @@ function writesFor(replica: Replica, own: Environment, wanted: Environment, sign
       writes.push(() => functionCommand(replica, words, options));
   }
   const before = new Map(own.rows);
-  const after = new Map(wanted.rows);
+  // A source of an older version also sends rows that are not inherited.
+  const after = new Map(wanted.rows.filter(([name]) => isInheritedRow(name)));
   const changes = [...new Set([...before.keys(), ...after.keys()])]
     .map((name) => ({ name, from: before.get(name) ?? "", to: after.get(name) ?? "" }))
     .filter(({ from, to }) => from !== to);

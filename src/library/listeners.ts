@@ -9,7 +9,7 @@ import { PortCertificates } from "../platform/net/port-certificates.ts";
 import { keepAliveTime } from "../platform/process/scheduler.ts";
 import { listenOn, type Sockets } from "../servers/net/listen.ts";
 import { finishClients } from "../servers/redis/server/clean-stop.ts";
-import { type EmbeddedServer, latin1 } from "./server.ts";
+import type { EmbeddedServer } from "./server.ts";
 
 /** Specify either `path` or `port`. */
 export interface ListenOptions {
@@ -20,7 +20,8 @@ export interface ListenOptions {
   /** Default: 127.0.0.1. Clients on other machines are refused unless a password is set. */
   readonly host?: string | undefined;
   /**
-   * The password of the `default` user. It applies to all listeners until the database is closed.
+   * The password of the `default` user, for all listeners. It is stored with the data, and has no
+   * effect if a command has replaced it and it has not changed since it was last given.
    */
   readonly password?: string | undefined;
   /**
@@ -143,9 +144,8 @@ export class Listeners {
         "CONFIG_INVALID",
         "all listeners share one password: give it to the first one, or use setUser",
       );
-    this.server.configure("requirepass", latin1(password));
     this.passwordDigest = digest;
-    await this.server.redis.users.storeRequired();
+    if (this.open.size === 0) await this.server.settle({ password: digest.toString("hex") });
   }
 
   /** Also closes the listeners that are being opened. */

@@ -3,14 +3,17 @@
  * library and the clients of all listeners share them. It starts when it is first needed.
  * @module
  */
-import type { Audit, AuditEvent } from "../audit/event.ts";
+import { type Audit, type AuditEvent, codeOf } from "../audit/event.ts";
 import { shareDescriptors } from "../base/descriptors.ts";
-import { StrongroomError } from "../base/errors.ts";
 import { descriptorsMax } from "../platform/disk/descriptors.ts";
+import { keepingAlive, systemScheduler } from "../platform/process/scheduler.ts";
 import type { Engine } from "../replica/api/engine-api.ts";
 import type { Reply } from "../resp/reply.ts";
 import { ReplyError } from "../resp/values.ts";
 import { nodeHost } from "../servers/net/host.ts";
+import { applyGroupSettings, groupNames } from "../servers/redis/config/group.ts";
+import { StartupSettings } from "../servers/redis/config/startup.ts";
+import type { StartupOptions } from "../servers/redis/config/startup-options.ts";
 import { permissionError } from "../servers/redis/connection/permissions.ts";
 import type { TableEntry } from "../servers/redis/context.ts";
 import { RedisServer } from "../servers/redis/server/server.ts";
@@ -59,9 +62,11 @@ export class EmbeddedServer {
    */
   private readonly owner = User.parse("the application", "on ~* &* +@all") as User;
   private started: { redis: RedisServer; connection: LocalConnection } | null = null;
+  private readonly closing = new AbortController();
 
   constructor(engine: Engine, audit: Audit, caller: Pick<AuditEvent, "who" | "from">) {
     this.engine = engine;
+    engine.users.history.node = { id: "the library", isMember: false };
     const ofLibrary = ({ user, ...event }: AuditEvent): AuditEvent => {
       const isUser = user !== undefined && user !== this.owner.name;
       return { ...event, ...caller, ...(isUser && { user }) };
@@ -86,6 +91,7 @@ export class EmbeddedServer {
         certificates: { paths: {}, checksClients: false, replace: refuseRenewal },
       },
     });
+    applyGroupSettings(redis);
     return { redis, connection: new LocalConnection(redis) };
   }
 
@@ -98,10 +104,32 @@ export class EmbeddedServer {
     return this.parts.redis;
   }
 
-  /** Sets a CONFIG parameter from an option of `open`. @throws CONFIG_INVALID. */
-  configure(name: string, value: string): void {
-    const refusal = this.redis.settings.set(name, value);
-    if (refusal !== null) throw new StrongroomError("CONFIG_INVALID", `${name}: ${refusal}`);
+  /**
+   * Compares options of `open` or `listen` with the stored settings, as `serve` does.
+   * @throws RESTORE_SETTINGS_DIFFER, CONFIG_INVALID.
+   */
+  async settle(options: StartupOptions): Promise<void> {
+    const { engine } = this;
+    const startup = new StartupSettings({ engine, cluster: null, isJoining: false }, options, {
+      scheduler: systemScheduler,
+      signal: this.closing.signal,
+      failing: (labels, error) =>
+        process.emitWarning(
+          `Strongroom cannot store these options yet (${codeOf(error)}), and will keep trying: ` +
+            labels.join(", "),
+        ),
+    });
+    await keepingAlive(() => startup.apply());
+    const { labels } = startup.overruled;
+    if (labels.length > 0)
+      process.emitWarning(
+        "Strongroom ignores the options for these settings, because the database has other " +
+          `values: ${labels.join(", ")}. Correct the options, or use CONFIG SET`,
+        { code: "STRONGROOM_OVERRULED_OPTION" },
+      );
+    // The server enforces the parameters, also for the application's own commands.
+    if (labels.length > 0 || groupNames.some((name) => engine.users.parameter(name) !== undefined))
+      this.started ??= this.start();
   }
 
   /**
@@ -153,6 +181,7 @@ export class EmbeddedServer {
   }
 
   close(): void {
+    this.closing.abort();
     this.started?.redis.close();
   }
 }

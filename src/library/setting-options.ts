@@ -170,6 +170,11 @@ export interface LibrarySettings {
   /** Index of a log entry to skip at this start; its writes are permanently lost. Default: none. */
   readonly skipEntry?: number | undefined;
   /**
+   * Which side wins if the options differ from the stored settings after a restore. It has no
+   * effect once the node has started with that data. Default: none.
+   */
+  readonly preferSettings?: "stored" | "startup" | undefined;
+  /**
    * Replace a corrupted or foreign encryption/keys.json with one rebuilt from the store. Default:
    * false.
    */

@@ -26,6 +26,7 @@ import { KeyRequests } from "../key-management/requests.ts";
 import type { Replica } from "../replica/replica.ts";
 import { searchCalls } from "../replica/search/groups/calls.ts";
 import { changeUsersCall } from "../replica/shared/replicated-users.ts";
+import { shareSettingsCall } from "../replica/shared/shared-settings.ts";
 import { statusCall } from "../replica/status.ts";
 import { enrollmentCall, probePortsCall } from "./enrollment.ts";
 
@@ -35,6 +36,7 @@ const replicaCalls = [
   registeredEpochsCall,
   callBackCall,
   changeUsersCall,
+  shareSettingsCall,
   leaveCall,
   probeKeyringCall,
   proofCall,

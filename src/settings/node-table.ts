@@ -445,6 +445,15 @@ export const repairSettings = {
     node: true,
     library: true,
   },
+  "prefer-settings": {
+    kind: "choice",
+    choices: ["stored", "startup"],
+    default: undefined,
+    help: "which side wins if the options differ from the stored settings after a restore",
+    details: "It has no effect once the node has started with that data.",
+    see: "#stored-settings",
+    library: true,
+  },
   "rebuild-sidecar": {
     kind: "switch",
     default: false,

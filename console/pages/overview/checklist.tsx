@@ -21,6 +21,7 @@ const labels: Readonly<Record<RiskName, readonly [fact: string, risk: string]>> 
   swap: ["No node can be swapped to an unencrypted disk", "unencrypted swap space"],
   "no-password": ["Clients must authenticate", "access without a password"],
   "user-without-password": ["Every other user has a password", "another user without a password"],
+  "overruled-option": ["All startup options are in effect", "an overruled startup option"],
   "no-tls": ["No unencrypted Redis port is on the network", "an unencrypted Redis port"],
   "sqs-without-tls": ["No unencrypted SQS port is on the network", "an unencrypted SQS port"],
   "sentinel-without-tls": [

@@ -207,6 +207,14 @@ export const restoreErrors = {
     kept: "the standby keeps its data",
     todo: "replace it in the standby's settings with a current KEK, and repeat the command",
   },
+  RESTORE_SETTINGS_DIFFER: {
+    retryable: false,
+    what: "the restored data has other values than these startup options, and either may be outdated",
+    kept: "the data and its settings are unchanged, and no client was admitted",
+    todo:
+      "start once with `--prefer-settings stored` to keep the restored values, or with " +
+      "`--prefer-settings startup` if the configuration is newer or this is a test copy",
+  },
   STANDBY_AHEAD: {
     retryable: false,
     what: "the standby has later log entries than the backup, which has lost its newest records",

@@ -3,7 +3,6 @@
  * own backup directory, works until it becomes the leader or the other KEK fails.
  * @module
  */
-import { createHash } from "node:crypto";
 import { timelinesOf } from "../../backup/read/listing.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
@@ -14,7 +13,6 @@ import { checkKnown } from "../../node/known-database.ts";
 import { within } from "../../platform/objects/objects.ts";
 import { openObjectStore } from "../../platform/objects/open.ts";
 import type { MachineStatus } from "../../replica/api/machine-api.ts";
-import { storedPasswords } from "../../servers/redis/config/options.ts";
 import { machinesMax } from "../../storage/log/etcd/members/plan.ts";
 import { bucketOptionsOf } from "../settings/bucket.ts";
 import type { Settings } from "../settings/resolve.ts";
@@ -33,11 +31,6 @@ export function unknownMachine(
     "MACHINE_UNKNOWN",
     `${name}; it has ${names.join(", ") || "no others"}`,
   );
-}
-
-export function passwordDigestOf({ requirepass, file }: Settings): string | null {
-  if (requirepass) return createHash("sha256").update(requirepass).digest("hex");
-  return file.passwordDigest === storedPasswords ? null : file.passwordDigest || null;
 }
 
 interface Candidate {

@@ -13,7 +13,8 @@ import { Link, type NodeCalls, type SupervisorCalls } from "./link.ts";
 
 const endsMachine = /^(KEK_REVOKED|BACKUP_AHEAD|MACHINE_SUPERSEDED)$/;
 /** The operator who has just started the machine is waiting to hear of these. */
-const ofSettings = /^(KEK|CONFIG|ENCRYPTION|ACL_FILE|SERVER|JOIN|DATA_DIR_OF)_|_TLS_|_LISTEN_/;
+const ofSettings =
+  /^(KEK|CONFIG|ENCRYPTION|ACL_FILE|SERVER|JOIN|DATA_DIR_OF|RESTORE_SETTINGS)_|_TLS_|_LISTEN_/;
 
 export class NodeProcess {
   /** See `SupervisorCalls.ready`. It is reset at each restart. */

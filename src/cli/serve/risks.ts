@@ -137,6 +137,8 @@ export interface RiskFacts {
   readonly keyring: Pick<KeyringInfo, "keys">;
   readonly backup: Pick<BackupStatus, "drillMs"> | undefined;
   readonly plaintextInEtcd?: ClusterStatus["plaintextInEtcd"];
+  /** The startup options that differ from the stored values. */
+  readonly overruled?: readonly string[] | undefined;
   /** Null until clients can connect. */
   readonly clients: {
     readonly users: Pick<UserDirectory, "default" | "all">;
@@ -257,6 +259,19 @@ function limitRisks({ nearLimits = [] }: RiskFacts): Found {
     level: "serious",
     ...limitTexts[limit],
   }));
+}
+
+function optionRisks({ overruled = [] }: RiskFacts): Found {
+  return [
+    overruled.length > 0 && {
+      name: "overruled-option",
+      level: "advisory",
+      what: `the database has other values than these startup options (${overruled.join(", ")})`,
+      todo:
+        "the stored values are in effect; copy them to the configuration, or change them with " +
+        "CONFIG SET or ACL LOAD (docs/operations/configuration.md#stored-settings)",
+    },
+  ];
 }
 
 function memoryRisks({ maySwapInPlaintext }: RiskFacts): Found {
@@ -403,6 +418,7 @@ export function risksOf(settings: Settings, placement: readonly Risk[], facts: R
   const found = [
     ...placement,
     ...passwordRisks(settings, facts),
+    ...optionRisks(facts),
     ...connectionRisks(settings),
     ...certificateRisks(facts),
     ...memoryRisks(facts),

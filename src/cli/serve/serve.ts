@@ -57,7 +57,19 @@ export interface Listening {
    * @throws SERVER_TLS_INVALID.
    */
   prepareTls?(settings: Settings): () => void;
+  /** Names the startup options that differ from the stored values. */
+  overruled?(): readonly string[];
+  /** Tells `overruled` what the configuration contains now. */
+  reread?(settings: Settings): void;
   close(): Promise<void>;
+}
+
+export interface ListenHooks {
+  readonly logger: Logger;
+  readonly audit: Audit;
+  readonly onCertificate: (pem: string) => void;
+  /** Reads the settings again. @throws if they are invalid. */
+  reread(): Settings;
 }
 
 /** Callbacks from a node while it is opening. */
@@ -82,13 +94,7 @@ export interface ServeParts<Node extends ServedNode> {
     audit: Audit,
     hooks: StartHooks,
   ): Promise<Node>;
-  listen(
-    node: Node,
-    settings: Settings,
-    onCertificate: (pem: string) => void,
-    logger: Logger,
-    audit: Audit,
-  ): Promise<Listening>;
+  listen(node: Node, settings: Settings, hooks: ListenHooks): Promise<Listening>;
   /** Calls `reload` for each SIGHUP. Without it, settings cannot change while the node runs. */
   readonly onHangup?: (reload: () => void) => void;
 }
@@ -221,7 +227,7 @@ async function start<Node extends ServedNode>(
   const queues = () => listening?.queues ?? null;
   const redis = () => listening?.redis ?? null;
   let placement = await placementRisks(context, settings);
-  const risks = () => risksOf(settings, placement, riskFacts(context, node, redis()));
+  const risks = () => risksOf(settings, placement, riskFacts(context, node, listening));
   const isStopping = () => request.stop.reason !== null;
   admin.attach({ backend: node, listens, isStopping, commands, queues, redis, risks });
   if (status.state === "waiting") {
@@ -231,7 +237,8 @@ async function start<Node extends ServedNode>(
     for (const line of waitingLines(request.version, status)) context.out(line);
   }
   await node.joined;
-  const opened = await parts.listen(node, settings, admin.noteCertificate, logger, audit);
+  const hooks = { logger, audit, onCertificate: admin.noteCertificate, reread: request.reread };
+  const opened = await parts.listen(node, settings, hooks);
   listening = opened;
   closers.push(() => opened.close());
   admin.noteListening();
@@ -240,6 +247,7 @@ async function start<Node extends ServedNode>(
     async (next) => opened.prepareTls?.(next) ?? unchanged,
     async (next) => () => {
       logger.level = next["log-level"];
+      opened.reread?.(next);
       const names = settingsNeedingRestart(settings, next);
       if (names.length > 0) logger.warn({ settings: names }, "these changes need a restart");
     },
@@ -258,8 +266,9 @@ async function start<Node extends ServedNode>(
 function riskFacts(
   { clock, disk }: CliContext,
   node: ServedNode,
-  redis: RedisServer | null,
+  listening: Listening | null,
 ): RiskFacts {
+  const redis = listening?.redis ?? null;
   const { backup, cluster, erasure, featureLevel, oldFormatKeys, nearLimits } =
     node.metrics().status;
   return {
@@ -273,6 +282,7 @@ function riskFacts(
     backup,
     erasure,
     plaintextInEtcd: cluster?.plaintextInEtcd,
+    overruled: listening?.overruled?.(),
     clients: redis && { users: redis.users, parameter: (name) => redis.settings.get(name) },
   };
 }

@@ -7,8 +7,10 @@ import { formatDuration, parseDuration } from "../../base/duration.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { cacheProblem } from "../../base/memory-budget.ts";
 import { isKekSpec, kekForms } from "../../crypto/kek/spec.ts";
+import { bulkLimitName } from "../../servers/redis/config/group.ts";
 import { effective } from "../../servers/redis/config/parameters.ts";
-import { type GivenOptions, isNodeSetting, settingOptionsOf } from "../../settings/options.ts";
+import { storedNames } from "../../servers/redis/config/startup-options.ts";
+import { type GivenOptions, settingOptionsOf } from "../../settings/options.ts";
 import { camelCase, type Setting } from "../../settings/spec.ts";
 import { type SettingName, settingsWith, settingTable } from "../../settings/table.ts";
 
@@ -31,12 +33,15 @@ export function nodeOptionsOf(options: object): GivenOptions {
   });
 }
 
-/** The options of `open` that are CONFIG parameters of the Redis server. */
-export function parametersOf(options: object): [name: string, value: string][] {
-  return settingsWith("library")
-    .filter((name) => !isNodeSetting(name) && Object.hasOwn(effective, name))
-    .filter((name) => givenIn(options, name) !== undefined)
-    .map((name) => [name, String(givenIn(options, name))]);
+/** The options of `open` that are stored with the data, by their names in CONFIG. */
+export function parametersOf(options: object): Map<string, string> {
+  const parameters = new Map<string, string>();
+  for (const setting of settingsWith("library")) {
+    const name = setting === "value-bytes-max" ? bulkLimitName : setting;
+    const value = givenIn(options, setting);
+    if (value !== undefined && storedNames.includes(name)) parameters.set(name, String(value));
+  }
+  return parameters;
 }
 
 function msOf(value: string | number): number {

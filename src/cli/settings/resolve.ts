@@ -3,8 +3,10 @@
  * are combined, so that a reload of the file can add one.
  * @module
  */
+import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import { readVariableFile } from "../../platform/process/variables.ts";
+import { storedPasswords } from "../../servers/redis/config/options.ts";
 import { environmentName, type Setting, type SettingValue } from "../../settings/spec.ts";
 import {
   findSetting,
@@ -36,6 +38,8 @@ export interface FromFile {
   readonly parameters: ReadonlyMap<string, string>;
   /** The line number of each setting and parameter whose value comes from the file. */
   readonly origins: ReadonlyMap<string, Origin>;
+  /** The settings of `serve` that any source has set. */
+  readonly explicit: ReadonlySet<SettingName>;
   /** The `user` lines, as the text of an ACL file. */
   readonly users: string;
   /** True if some of them are in an included file or in a flag. */
@@ -54,6 +58,12 @@ export type Settings = SettingValues & { readonly file: FromFile };
 /** True if the default user gets a password at startup. */
 export function hasPassword({ requirepass, file }: Settings): boolean {
   return (requirepass ?? file.passwordDigest) !== undefined;
+}
+
+/** The SHA-256 of that password in hexadecimal, or null if the settings do not name one. */
+export function passwordDigestOf({ requirepass, file }: Settings): string | null {
+  if (requirepass) return createHash("sha256").update(requirepass).digest("hex");
+  return file.passwordDigest === storedPasswords ? null : file.passwordDigest || null;
 }
 
 /** The source of each setting that was set explicitly. */
@@ -135,6 +145,7 @@ function restOf(file: FileSettings, name: string, used: Origins, fsync: unknown)
     name,
     parameters,
     origins,
+    explicit: new Set(used.keys()),
     users: file.users.map((line) => `${line}\n`).join(""),
     includesUsers: file.includesUsers,
     renames: file.renames,

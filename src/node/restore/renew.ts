@@ -18,7 +18,10 @@ import { KeyRequests } from "../../key-management/requests.ts";
 import { fence, purgeRetiredKeys, retireAll } from "../../key-management/retirement.ts";
 import { Rewrapping } from "../../key-management/rewrap.ts";
 import { Rotation } from "../../key-management/rotation.ts";
+import { writeRows } from "../../replica/propose/own-write.ts";
 import type { Replica } from "../../replica/replica.ts";
+import { SettingHistory } from "../../state/acl/setting-history.ts";
+import { userRules } from "../../state/commands/server/user-rules.ts";
 import { SlotState } from "../../state/keyspace/slots/state.ts";
 import { dropMigration } from "../../state/keyspace/slots/steps.ts";
 
@@ -101,6 +104,11 @@ export async function renew(replica: Replica, cut: Renewal): Promise<void> {
   // This write also commits the current time, so that the next start accepts the clock.
   const { timeline, index, timeMs } = cut;
   await writeTimelineRow(replica, "new", [], { kind: "restore", timeline, index, timeMs });
+  const history = new SettingHistory(
+    { rows: replica.databases.users.all },
+    replica.node.primitives,
+  );
+  await writeRows(replica.proposer, userRules, history.restoring());
   await dropUndoneMoves(replica, cut);
   // Without the row, the identity would depend on how this directory becomes a cluster.
   const { identity } = replica.engine;

@@ -1,26 +1,24 @@
 /**
- * The ACL users of this node. Their rules are replicated. The `requirepass` given at startup
- * immediately replaces the passwords of the "default" user, and `storeRequired` then makes that
- * durable. Rows whose names contain a space are not users; they hold settings that must change
- * atomically with users.
+ * The ACL users of this node. Their rules are replicated. Rows whose names contain a space are not
+ * users; they hold settings that must change atomically with users. Every change also records the
+ * values that it replaces, so that an outdated startup option cannot bring them back.
  * @module
  */
 
 import { CommandError, levelTooLow } from "../keyspace/errors.ts";
 import type { RowChange } from "../keyspace/stored-rows.ts";
 import { isBlank } from "./selector-rules.ts";
+import {
+  isRowOfNodes,
+  passwordSetting,
+  SettingHistory,
+  type SettingValue,
+  userSetting,
+} from "./setting-history.ts";
 import { mergeSelectors, User, type UserOptions, withDigest } from "./user.ts";
 
 export const defaultName = "default";
 const defaultRules = "on nopass sanitize-payload ~* &* +@all";
-/**
- * The row with the digest of the ACL file that was last loaded or saved. In a cluster, each node
- * also has a row for its own file, with a space and its id after this name.
- */
-const fileRow = "acl file";
-/** The row with the digests of startup passwords that were later replaced, newest first. */
-const replacedRow = "replaced passwords";
-const replacedMax = 32;
 /** Prefix for the name of a CONFIG parameter. Such a row contains "=" followed by the value. */
 export const parameterRows = "config ";
 /** Prefix for the id of an access key. Such a row contains "user secret created". */
@@ -42,7 +40,7 @@ export const blockRowName = (user: string, code: number): string => `${blockRows
 export const liftedRow = "blocks lifted";
 /** False for the rows about the nodes of a group, which a new group does not copy. */
 export const isInheritedRow = (name: string): boolean =>
-  ![blockRows, liftedRow, `${fileRow} `].some((prefix) => name.startsWith(prefix));
+  !name.startsWith(blockRows) && name !== liftedRow && !isRowOfNodes(name);
 const accessKeysMax = 10_000;
 const usersMax = 10_000;
 /** Maximum number of attempts to change a user that others are changing concurrently. */
@@ -104,30 +102,34 @@ export interface UserChange {
   readonly after: User | null;
 }
 
+/** The contents of one write. */
+export interface Update {
+  /** The new users by name, null for a deleted one. As in an ACL file, they replace the old ones. */
+  readonly users?: ReadonlyMap<string, User | null>;
+  /** The new values of CONFIG parameters, null to remove one. */
+  readonly parameters?: ReadonlyMap<string, string | null>;
+  /** Other values that count as replaced. */
+  readonly replaced?: readonly SettingValue[];
+  /** Changes from `history`. */
+  readonly rows?: readonly RowChange[];
+}
+
 export class UserDirectory {
   readonly options: { openChannels: boolean } & UserOptions = { openChannels: false };
   private shared: SharedUsers;
   readonly host: Hasher;
   private readonly users = new Map<string, User>();
-  /** Digest of `requirepass` ("" for no password), or null if the stored passwords apply. */
+  readonly history: SettingHistory;
+  /** Digest of a password that is not stored ("" for none), or null if the stored ones apply. */
   private required: string | null = null;
-  /** In a cluster: digest of the `requirepass` with which this node was started. */
-  private started: string | null = null;
-  /** Digest of an ACL file whose rules are not in effect yet, or null if there is none. */
-  private awaitedFile: string | null = null;
+  /** Parameters that apply to this node while they are being stored. */
+  private readonly pending = new Map<string, { readonly value: string }>();
+  private locked = false;
   /** The cached value of `digest`. */
   private rowsDigest: string | null = null;
   /** False while the rows may be empty or arbitrarily old. Every login then needs a credential. */
   isKnown = true;
   private readonly learning = Promise.withResolvers<void>();
-  /** In a cluster: the id of this node, if it has an ACL file. */
-  fileOwner: string | null = null;
-  /** Set at startup for a node that is new to its group, whose settings must not change users. */
-  isJoining = false;
-  /** True if the node is joining, and the group has never had its `requirepass`. */
-  hasForeignPassword = false;
-  /** False until a call of `noteFile` has succeeded. True if there was none. */
-  hasNotedFile = true;
   /** Set by the owner. Called with the name of a user who was changed or deleted. */
   onChange: (name: string) => void = () => {};
   /** False for a command that requires a higher feature level. */
@@ -137,6 +139,7 @@ export class UserDirectory {
     this.hasCommand = hasCommand;
     this.shared = shared;
     this.host = host;
+    this.history = new SettingHistory(this, host);
     for (const name of shared.all.keys()) this.read(name);
     this.readDefault();
     this.observe();
@@ -148,10 +151,9 @@ export class UserDirectory {
 
   private rowChanged(name: string): void {
     this.rowsDigest = null;
-    const isReplaced = name === replacedRow && this.replaced.includes(this.required ?? "");
     // The new rules include the previously valid passwords.
-    if (name === defaultName || isReplaced) this.required = null;
-    this.refresh(isReplaced ? defaultName : name);
+    if (name === defaultName) this.required = null;
+    this.refresh(name);
   }
 
   /** Switches to reading all users from `shared`, which may be many changes ahead. */
@@ -202,13 +204,6 @@ export class UserDirectory {
   }
 
   private refresh(name: string): void {
-    if (name === fileRow) {
-      if (this.awaitedFile !== this.shared.all.get(fileRow)) return;
-      this.awaitedFile = null;
-      // Its connections may no longer need a password.
-      this.onChange(defaultName);
-      return;
-    }
     if (name === defaultName) this.readDefault();
     else this.read(name);
     this.onChange(name);
@@ -222,7 +217,7 @@ export class UserDirectory {
   }
 
   /** The "default" user, ignoring the effect of `require`. */
-  private storedDefault(): User {
+  storedDefault(): User {
     const rules = this.shared.all.get(defaultName) ?? defaultRules;
     // Rules from a later version may be unknown here. In that case, no client can log in as this
     // user.
@@ -265,62 +260,39 @@ export class UserDirectory {
     this.refresh(defaultName);
   }
 
-  /**
-   * Like `require`, for the startup of a cluster node. It has no effect if the group has replaced
-   * this password, because a restart would otherwise bring it back on this node. Nor has it any on
-   * a node that is joining.
-   */
-  requireAtStart(digest: Buffer): void {
-    const text = digest.toString("hex");
-    const isReplaced = this.replaced.includes(text);
-    if (this.isJoining && !isReplaced) {
-      this.hasForeignPassword = !this.default.passwords.includes(text);
-      return;
-    }
-    this.started = text;
-    if (!isReplaced) this.require(digest);
-  }
-
-  /** True if the group has replaced the password of `requireAtStart`, which is now rejected. */
-  get ignoresStartPassword(): boolean {
-    const { started } = this;
-    if (started === null || !this.replaced.includes(started)) return false;
-    return !this.default.passwords.includes(started);
-  }
-
-  /**
-   * Stores the password of `require` or `requireAtStart` as the "default" user's only password.
-   * Otherwise a start without it would accept the former passwords again.
-   * @param write - Defaults to a write proposed by this node.
-   * @throws CommandError if the node does not accept writes.
-   */
-  storeRequired(write?: SharedUsers["change"]): Promise<void> {
-    return this.commit(write, () => {
-      const { started } = this;
-      // A follower that is catching up may apply older changes to the user after it has started.
-      const digest = started === null || this.replaced.includes(started) ? this.required : started;
-      if (digest === null || digest === "") return [];
-      if (this.storedDefault().passwords.join() === digest) return [];
-      const user = this.changed(defaultName, ["resetpass", `#${digest}`]);
-      return [this.row(defaultName, user.toString()), ...this.endPasswords(digest)];
-    });
-  }
-
-  /** False while this node has a password or an ACL file that the replicated rules lack. */
+  /** False while this node has a password, users or parameters that the replicated rows lack. */
   get isStored(): boolean {
-    const stored = this.storedDefault().passwords;
-    return this.awaitedFile === null && stored.join() === this.default.passwords.join();
+    const hasOwnPassword = this.storedDefault().passwords.join() !== this.default.passwords.join();
+    return !hasOwnPassword && !this.locked && this.pending.size === 0;
   }
 
-  private get replaced(): string[] {
-    return this.shared.all.get(replacedRow)?.split(" ") ?? [];
+  /** The value of a CONFIG parameter in the rows, if any. */
+  storedParameter(name: string): string | undefined {
+    return this.rows.get(parameterRows + name)?.slice(1);
   }
 
-  /** The values stored by `configure`, keyed by parameter name. */
-  get configured(): [name: string, value: string][] {
-    return [...this.shared.all]
-      .filter(([name]) => name.startsWith(parameterRows))
-      .map(([name, text]) => [name.slice(parameterRows.length), text.slice(1)]);
+  /** Like `storedParameter`, but includes the effect of `anticipate`. */
+  parameter(name: string): string | undefined {
+    return this.pending.get(name)?.value ?? this.storedParameter(name);
+  }
+
+  /**
+   * Puts parameters into effect on this node, until they are stored.
+   * @returns a function that returns to the stored values, unless a later call has replaced these.
+   */
+  anticipate(values: ReadonlyMap<string, string>): () => void {
+    const entries = [...values].map(([name, value]) => [name, { value }] as const);
+    for (const [name, entry] of entries) {
+      this.pending.set(name, entry);
+      this.onChange(parameterRows + name);
+    }
+    return () => {
+      for (const [name, entry] of entries) {
+        if (this.pending.get(name) !== entry) continue;
+        this.pending.delete(name);
+        this.onChange(parameterRows + name);
+      }
+    };
   }
 
   /**
@@ -328,12 +300,11 @@ export class UserDirectory {
    * @param password - The "default" user's only password from now on, or "" for none.
    * @throws CommandError if the node does not accept writes.
    */
-  configure(values: ReadonlyMap<string, string>, password?: string): Promise<void> {
-    return this.commit(undefined, () => {
-      const rows = [...values].map(([name, value]) => this.row(parameterRows + name, `=${value}`));
-      if (password === undefined) return rows;
+  async configure(parameters: ReadonlyMap<string, string>, password?: string): Promise<void> {
+    await this.update(() => {
+      if (password === undefined) return { parameters };
       const rules = password === "" ? ["nopass"] : ["resetpass", `>${password}`];
-      return [...rows, ...this.rowsOf(new Map([[defaultName, this.changed(defaultName, rules)]]))];
+      return { parameters, users: new Map([[defaultName, this.changed(defaultName, rules)]]) };
     });
   }
 
@@ -475,68 +446,58 @@ export class UserDirectory {
     return this.row(accessKeyGuard, String(Number(this.shared.all.get(accessKeyGuard) ?? 0) + 1));
   }
 
-  /** True if an ACL file was ever loaded or saved. */
-  get knowsFile(): boolean {
-    return this.shared.all.has(fileRow);
-  }
-
   /** True while all logins are refused. */
   get isLocked(): boolean {
-    return this.awaitedFile !== null;
+    return this.locked;
+  }
+
+  /** Refuses all logins until the returned function is called. */
+  lock(): () => void {
+    this.locked = true;
+    return () => {
+      this.locked = false;
+      // Its connections may no longer need a password.
+      this.onChange(defaultName);
+    };
   }
 
   /**
-   * Refuses all logins until this ACL file is loaded.
-   * @returns false if the file is not new.
-   */
-  lockUntilLoaded(text: string): boolean {
-    this.awaitedFile = this.isNewFile(text) ? this.fileChanges(text)[0].to : null;
-    return this.isLocked;
-  }
-
-  /** False for the group's newest ACL file, and for the one that this node had before. */
-  isNewFile(text: string): boolean {
-    return this.fileChanges(text).every(({ from, to }) => from !== to);
-  }
-
-  /** Records that this node has the file, so that it is treated as unchanged at the next start. */
-  async noteFile(text: string, write?: SharedUsers["change"]): Promise<void> {
-    this.hasNotedFile = false;
-    const own = (): RowChange[] => this.fileChanges(text).slice(1);
-    await this.commit(write, () => own().filter(({ from, to }) => from !== to));
-    this.hasNotedFile = true;
-  }
-
-  /** The group's row, followed by this node's row. */
-  private fileChanges(text: string): RowChange[] {
-    const digest = this.host.sha256(Buffer.from(text, "latin1")).toString("hex");
-    const own = this.fileOwner === null ? [] : [`${fileRow} ${this.fileOwner}`];
-    return [fileRow, ...own].map((name) => this.row(name, digest));
-  }
-
-  /**
-   * Replaces all users with those in an ACL file. The "default" user is kept if the file does not
-   * mention it, because it would otherwise lose its password.
-   * @param text - The whole file.
+   * Changes users and parameters in one write.
+   * @param plan - It is called again if the same rows were changed concurrently.
    * @param write - Defaults to a write proposed by this node.
+   * @returns the changes of users.
    * @throws CommandError if the node does not accept writes.
    */
-  async load(found: ReadonlyMap<string, User>, text: string, write?: SharedUsers["change"]) {
+  async update(plan: () => Update, write?: SharedUsers["change"]): Promise<UserChange[]> {
     let changes: UserChange[] = [];
     await this.commit(write, () => {
-      const gone = this.all.filter(({ name }) => name !== defaultName && !found.has(name));
-      const deleted = gone.map(({ name }): [string, User | null] => [name, null]);
-      const users = new Map([...deleted, ...found]);
+      const { users = new Map(), parameters = new Map(), replaced = [], rows = [] } = plan();
       changes = this.changesTo(users);
-      return [...this.rowsOf(users, this.resetBy(users)), ...this.fileChanges(text)];
+      const values = [...parameters].map(([name, value]) =>
+        this.row(parameterRows + name, value === null ? "" : `=${value}`),
+      );
+      const former = values
+        .filter(({ from, to }) => from !== "" && from !== to)
+        .map(({ name, from }): SettingValue => [name.slice(parameterRows.length), from.slice(1)]);
+      const reset = this.resetBy(users);
+      return [...this.rowsOf(users, reset, [...former, ...replaced]), ...values, ...rows];
     });
     return changes.filter(({ before, after }) => String(before) !== String(after));
   }
 
+  /**
+   * The changes that replace all users with those in an ACL file. The "default" user is kept if the
+   * file does not mention it, because it would otherwise lose its password.
+   */
+  replacedBy(found: ReadonlyMap<string, User>): Map<string, User | null> {
+    const gone = this.all.filter(({ name }) => name !== defaultName && !found.has(name));
+    return new Map([...gone.map(({ name }): [string, User | null] => [name, null]), ...found]);
+  }
+
   /** The names of the users who lose their access keys if they are replaced with these. */
   private resetBy(users: ReadonlyMap<string, User | null>): string[] {
-    return this.all
-      .filter((user) => isResetByFile(user, users.get(user.name) ?? user))
+    return this.changesTo(users)
+      .filter(({ before, after }) => before && after && isResetByFile(before, after))
       .map(({ name }) => name);
   }
 
@@ -568,16 +529,16 @@ export class UserDirectory {
     });
   }
 
-  /** Records the text that ACL SAVE has written, so that the next start does not load it. */
-  saved(text: string, write?: SharedUsers["change"]): Promise<void> {
-    return this.commit(write, () => this.fileChanges(text));
-  }
-
   /**
    * @param users - The new users by name, null for a deleted one.
    * @param reset - Names of the users who are kept but lose their access keys.
+   * @param replaced - Other values that the same write replaces.
    */
-  private rowsOf(users: ReadonlyMap<string, User | null>, reset: string[] = []): RowChange[] {
+  private rowsOf(
+    users: ReadonlyMap<string, User | null>,
+    reset: readonly string[] = [],
+    replaced: readonly SettingValue[] = [],
+  ): RowChange[] {
     const rows = [...users].map(([name, user]) => this.row(name, user?.toString() ?? ""));
     // A node of an earlier release could not read a user whose rules name a newer command.
     for (const [, command] of rows.flatMap(({ to }) => [...to.matchAll(/ [+-]([^ |)]+)/g)]))
@@ -589,9 +550,8 @@ export class UserDirectory {
       const keys = this.accessKeys.filter(({ user }) => revoked.has(user));
       rows.push(...keys.map(({ id }) => this.row(accessKeyRows + id, "")), this.nextGuard);
     }
-    // The ACL file loaded at startup does not replace `requirepass`, which is applied after it.
-    if (users.has(defaultName) && !this.isLocked) rows.push(...this.endPasswords());
-    return rows;
+    const ended = [...replaced, ...this.endedPasswords(users), ...this.endedRules(users)];
+    return [...rows, ...this.history.replacing(ended)];
   }
 
   private generationChanges(users: ReadonlyMap<string, User | null>): RowChange[] {
@@ -602,14 +562,21 @@ export class UserDirectory {
       .filter(({ from, to }) => from !== to);
   }
 
-  /** Records the current passwords of "default", which other nodes may have in their settings. */
-  private endPasswords(except = ""): RowChange[] {
-    const present = [...this.default.passwords, ...this.storedDefault().passwords];
-    if (this.started !== null) present.unshift(this.started);
-    const ended = new Set([...present, ...this.replaced]);
-    ended.delete(except);
-    const row = this.row(replacedRow, [...ended].slice(0, replacedMax).join(" "));
-    return row.from === row.to ? [] : [row];
+  private endedRules(users: ReadonlyMap<string, User | null>): SettingValue[] {
+    return [...users].flatMap(([name, user]): SettingValue[] => {
+      const rules = this.rows.get(name);
+      return rules === undefined || rules === user?.toString() ? [] : [[userSetting(name), rules]];
+    });
+  }
+
+  /** A sole password also ends when another is added, because `requirepass` would remove that. */
+  private endedPasswords(users: ReadonlyMap<string, User | null>): SettingValue[] {
+    if (!users.has(defaultName)) return [];
+    const next = users.get(defaultName)?.passwords ?? [];
+    const present = [...new Set([...this.default.passwords, ...this.storedDefault().passwords])];
+    const isSole = present.length === 1 && next.length > 1;
+    const ended = present.filter((digest) => isSole || !next.includes(digest));
+    return ended.map((digest) => [passwordSetting, digest]);
   }
 
   private row(name: string, to: string): RowChange {

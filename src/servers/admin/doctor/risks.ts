@@ -18,6 +18,7 @@ export const riskAreas = {
   swap: "encryption",
   "no-password": "access",
   "user-without-password": "access",
+  "overruled-option": "access",
   "no-tls": "access",
   "sqs-without-tls": "access",
   "sentinel-without-tls": "access",

@@ -5,7 +5,7 @@
 import { defaultPolicy } from "../../../state/keyspace/resident/access.ts";
 import { liveOthers, mayLead } from "../../../storage/log/cluster-log.ts";
 import type { ServerContext } from "../context.ts";
-import { type ServerOptions, storedPasswords } from "./options.ts";
+import type { ServerOptions } from "./options.ts";
 import type { effective } from "./parameters.ts";
 
 /**
@@ -39,13 +39,8 @@ function ofClients(server: ServerContext, options: ServerOptions): Acting[] {
   const password = done((text) => {
     server.users.require(digestOf(text, "latin1"));
   });
-  const { passwordDigest } = options;
-  const started =
-    passwordDigest === undefined || passwordDigest === storedPasswords
-      ? digestOf(options.requirepass ?? "", "utf8")
-      : Buffer.from(passwordDigest, "hex");
-  if (started !== null)
-    server.users[server.cluster === null ? "require" : "requireAtStart"](started);
+  const started = digestOf(options.requirepass ?? "", "utf8");
+  if (started !== null) server.users.require(started);
   const limit = (key: "bulkBytesMax" | "queryBytesMax") =>
     done((text) => {
       server.limits[key] = Number(text);

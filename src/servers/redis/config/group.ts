@@ -1,63 +1,113 @@
 /**
- * Parameters that protect data or change results. In a cluster, CONFIG SET changes them for the
- * whole group, and they survive restarts. Otherwise a client could bypass them on another node.
+ * Parameters that protect data or change results. They are stored with the data, so they are the
+ * same on all nodes of a group, and survive restarts, restores and failovers. Otherwise a client
+ * could bypass them on another node.
  * @module
  */
+import { StrongroomError } from "../../../base/errors.ts";
+import { settingTable } from "../../../settings/table.ts";
+import { EncodingLimits, type LimitName } from "../../../state/keyspace/encoding-limits.ts";
 import { countFollowers } from "../cluster-api.ts";
 import type { ServerContext, SettingChange } from "../context.ts";
-import { canonical } from "./parameters.ts";
+import type { Kind } from "./kinds.ts";
+import { canonical, effective, sharedKind } from "./parameters.ts";
 
 /** It is stored with the slots instead of the users, because migrations depend on it. */
 export const identityName = "cluster-enabled";
+/** Its default is the node's `value-bytes-max`, which depends on the machine. */
+export const bulkLimitName = "proto-max-bulk-len";
 
-const groupNames = new Set([
-  identityName,
-  "acl-pubsub-default",
+const ofFlags = [
   "busy-reply-threshold",
-  "lfu-decay-time",
-  "lfu-log-factor",
-  "work-budget",
   "maxmemory",
   "maxmemory-policy",
   "maxmemory-samples",
-  "min-replicas-max-lag",
-  "min-replicas-to-write",
   "notify-keyspace-events",
-  "protected-mode",
-  "proto-max-bulk-len",
   "search-default-dialect",
   "search-timeout",
   "search-timeout-max",
+  "work-budget",
+] as const;
+
+const defaults: ReadonlyMap<string, string> = new Map([
+  ...ofFlags.map((name) => [name, String(settingTable[name].default)] as const),
+  ["acl-pubsub-default", "resetchannels"],
+  ["lfu-decay-time", "1"],
+  ["lfu-log-factor", "10"],
+  ["min-replicas-max-lag", "10"],
+  ["min-replicas-to-write", "0"],
+  ["protected-mode", "yes"],
 ]);
+
+const defaultLimits = new EncodingLimits().values;
+
+/** The parameters that are stored beside the users. The thresholds are in `SharedSettings`. */
+export const groupNames: readonly string[] = [...defaults.keys(), bulkLimitName];
+
+/** @param name - One of `groupNames`, or a threshold. */
+export function defaultOf({ engine }: Pick<ServerContext, "engine">, name: string): string {
+  if (name === bulkLimitName) return String(engine.memoryLimits.valueBytesMax);
+  return defaults.get(name) ?? String(defaultLimits[name as LimitName]);
+}
+
+/**
+ * One spelling for equal values, such as `1gb` and `1073741824`.
+ * @param name - One of `groupNames`, or a threshold.
+ * @throws CONFIG_INVALID.
+ */
+export function normalized(name: string, value: string): string {
+  const kind = sharedKind(name) ?? (effective as Record<string, Kind | undefined>)[name];
+  // The node itself validates the others, which are decimal numbers.
+  const taken = kind?.(value) ?? { text: String(Number(value)) };
+  if ("error" in taken) throw new StrongroomError("CONFIG_INVALID", `${name}: ${taken.error}`);
+  if (name !== "notify-keyspace-events") return taken.text;
+  // CONFIG GET omits these classes after "A", although they have an effect.
+  const omitted = [..."noc"].filter((one) => value.includes(one) && !taken.text.includes(one));
+  return taken.text + omitted.join("");
+}
 
 /** A follower that is not applying the log fetches the change within this time. */
 const followersMsMax = 1000;
 
-/**
- * A single node also stores its password, because a restart would otherwise restore the previous
- * one.
- * @param name - In lower case.
- */
+/** @param name - In lower case. */
 export function isOfGroup({ cluster }: Pick<ServerContext, "cluster">, name: string): boolean {
-  return name === "requirepass" || (cluster !== null && groupNames.has(canonical(name)));
+  if (name === identityName) return cluster !== null;
+  return name === "requirepass" || groupNames.includes(canonical(name));
 }
 
 /**
- * Stores validated values for the group, in one write.
+ * True if a transaction may set this parameter of the group. The value is then stored just after
+ * EXEC, which a cluster cannot promise, because the leader may change in between.
+ */
+export function mayStoreLater({ cluster }: Pick<ServerContext, "cluster">, name: string): boolean {
+  return cluster === null && groupNames.includes(canonical(name));
+}
+
+/**
+ * Stores validated values for the group, in one write. If that fails, the stored values apply again.
  * @throws CommandError if the node does not accept writes.
  */
-export function setForGroup(server: ServerContext, all: readonly SettingChange[]): Promise<void> {
-  const values = new Map(all.map(({ name, value }) => [canonical(name), value]));
-  const password = values.get("requirepass");
-  values.delete("requirepass");
-  const identity = values.get(identityName)?.toLowerCase();
+export async function setForGroup(server: ServerContext, all: readonly SettingChange[]) {
+  const given = new Map(all.map(({ name, value }) => [canonical(name), value]));
+  const identity = given.get(identityName)?.toLowerCase();
   if (identity !== undefined) return server.engine.identity.set(identity === "yes");
-  return server.users.configure(values, password);
+  const password = given.get("requirepass");
+  given.delete("requirepass");
+  const values = new Map([...given].map(([name, value]) => [name, normalized(name, value)]));
+  const release = server.users.anticipate(values);
+  try {
+    // A transaction runs while an entry is being applied, which must not propose another.
+    await Promise.resolve();
+    await server.users.configure(values, password);
+  } finally {
+    release();
+  }
 }
 
-/** Applies the values that are stored for the group. They take precedence over startup options. */
-export function applyGroupSettings({ users, settings, cluster }: ServerContext): void {
-  if (cluster !== null) for (const [name, value] of users.configured) settings.set(name, value);
+/** Applies the values that are stored for the group, or else the defaults. Ignores other names. */
+export function applyGroupSettings(server: ServerContext, names = groupNames): void {
+  for (const name of names.filter((one) => groupNames.includes(one)))
+    server.settings.set(name, server.users.parameter(name) ?? defaultOf(server, name));
 }
 
 /** Waits briefly until the followers also enforce a change to users or parameters. */

@@ -56,12 +56,10 @@ export interface ServerOptions {
    */
   readonly clientsMax?: number;
   readonly timeout?: number;
+  /** A password that is not stored with the data, such as that of the sentinel port. */
   readonly requirepass?: string;
-  /**
-   * An alternative to `requirepass`, which holds either its SHA-256 in hexadecimal or
-   * `storedPasswords`.
-   */
-  readonly passwordDigest?: string;
+  /** True if the configuration sets a password, which CONFIG REWRITE then keeps current. */
+  readonly hasStartPassword?: boolean;
   readonly aclFile?: AclFile;
   readonly renames?: CommandRenames;
   readonly configFile?: ConfigFile;

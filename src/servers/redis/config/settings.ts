@@ -6,13 +6,14 @@
  */
 
 import { atStart } from "../../../settings/spec.ts";
+import type { SettingValue } from "../../../state/acl/setting-history.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import type { ConfigParameters, ServerContext, SettingChange } from "../context.ts";
 import { modeOf } from "../identity.ts";
 import { requireKnown } from "../known-state.ts";
 import { type Act, acting } from "./acting.ts";
 import { immutable, only } from "./fixed.ts";
-import { identityName, isOfGroup } from "./group.ts";
+import { defaultOf, identityName, isOfGroup } from "./group.ts";
 import { anything, bytes, choice, type Kind, port, yesNo } from "./kinds.ts";
 import { type ServerOptions, tlsParameters } from "./options.ts";
 import {
@@ -48,13 +49,12 @@ class Parameters implements ConfigParameters {
   readonly rewriter: ConfigRewriter;
 
   constructor(server: ServerContext, own: Map<string, Parameter>, options: ServerOptions) {
-    const { configFile, requirepass, passwordDigest, ...rest } = options;
+    const { configFile, requirepass, hasStartPassword = false, ...rest } = options;
     this.server = server;
     this.own = own;
     this.options = rest;
     this.filePath = configFile?.path ?? "";
-    const hasPassword = (requirepass ?? passwordDigest) !== undefined;
-    this.rewriter = new ConfigRewriter(server, configFile, hasPassword);
+    this.rewriter = new ConfigRewriter(server, configFile, hasStartPassword);
   }
 
   isOfStart(name: string): boolean {
@@ -100,7 +100,7 @@ class Parameters implements ConfigParameters {
     return sharedKind(name) !== undefined || isOfGroup(this.server, name);
   }
 
-  share(values: readonly SettingChange[]): Promise<void> {
+  async share(values: readonly SettingChange[]): Promise<void> {
     const changes = new Map<string, string>();
     for (const { name, value } of values) {
       const taken = sharedKind(name)?.(value);
@@ -113,7 +113,11 @@ class Parameters implements ConfigParameters {
         `ERR CONFIG SET failed (possibly related to argument 'databases') - ` +
           `there are ${databaseCount}, and the number can only grow`,
       );
-    return sharedSettings.set(changes);
+    const replaced = [...changes.keys()]
+      .map((name): SettingValue => [name, this.get(name) ?? ""])
+      .filter(([name, old]) => old !== changes.get(name) && old !== defaultOf(this.server, name));
+    await sharedSettings.set(changes);
+    await this.server.users.update(() => ({ replaced }));
   }
 
   set(name: string, value: string): string | null {

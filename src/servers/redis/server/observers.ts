@@ -47,7 +47,8 @@ export function serverObserver(server: ObservingServer): EngineObserver {
       slotsChanged();
     },
     userChanged(name) {
-      if (name.startsWith(parameterRows)) applyGroupSettings(server);
+      if (name.startsWith(parameterRows))
+        applyGroupSettings(server, [name.slice(parameterRows.length)]);
       else applyUserChange(server, name);
     },
     slotsChanged,

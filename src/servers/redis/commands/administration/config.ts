@@ -9,7 +9,14 @@ import { syntaxError } from "../../../../state/commands/errors.ts";
 import { paidMatch } from "../../../../state/commands/glob.ts";
 import { price } from "../../../../state/keyspace/budget.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
-import { awaitFollowers, identityName, isOfGroup, setForGroup } from "../../config/group.ts";
+import {
+  applyGroupSettings,
+  awaitFollowers,
+  identityName,
+  isOfGroup,
+  mayStoreLater,
+  setForGroup,
+} from "../../config/group.ts";
 import { canonical, sharedKind } from "../../config/parameters.ts";
 import type { Call, SettingChange } from "../../context.ts";
 import { actsAsOne, changeAll, changeOthers, defineGroupCall, okAfter } from "../../group-calls.ts";
@@ -126,7 +133,8 @@ function checkShared(changes: readonly SettingChange[]): void {
 
 /**
  * Sets all parameters. If one is refused, restores those that were already set.
- * @returns a promise if all replicas share one of them.
+ * @returns a promise if one of them is stored with the data. A transaction cannot wait for that,
+ *   so if its write fails, the stored values apply again and the error is logged.
  */
 function setAll(call: Call, all: readonly SettingChange[]): Promise<void> | null {
   const { settings } = call.server;
@@ -161,19 +169,26 @@ function setAll(call: Call, all: readonly SettingChange[]): Promise<void> | null
   const why = settings.apply(changes);
   if (why !== null)
     refuse(names.find((name) => name.startsWith("tls-")) ?? "", why, changes.length);
+  if (shared.length + ofGroup.length === 0) return null;
   const store = async (): Promise<void> => {
-    await settings.share(shared);
+    if (shared.length > 0) await settings.share(shared);
     if (ofGroup.length > 0) await setForGroup(call.server, ofGroup);
   };
-  if (shared.length + ofGroup.length > 0)
-    return store().then(
-      () => awaitFollowers(call.server),
-      (error) => {
-        restore(changes.length);
-        throw error;
-      },
-    );
-  return null;
+  if (call.isQueued) {
+    store().catch((error) => call.server.host.report(error));
+    return null;
+  }
+  return store().then(
+    () => awaitFollowers(call.server),
+    (error) => {
+      restore(changes.length);
+      applyGroupSettings(
+        call.server,
+        ofGroup.map(({ name }) => canonical(name)),
+      );
+      throw error;
+    },
+  );
 }
 
 /**
@@ -204,8 +219,10 @@ export const configSet = command({
     return { parameters: server.settings.names.filter((name) => given.has(name)) };
   },
   answersLater(args, server) {
-    for (let i = 0; i < args.count; i += 2)
-      if (server.settings.isReplicated(args.text(i).toLowerCase())) return true;
+    for (let i = 0; i < args.count; i += 2) {
+      const name = args.text(i).toLowerCase();
+      if (server.settings.isReplicated(name) && !mayStoreLater(server, name)) return true;
+    }
     return false;
   },
   run(call) {

@@ -8,6 +8,7 @@ import { CommandError } from "../../../../../state/keyspace/errors.ts";
 import { parseFile } from "../../../acl-file.ts";
 import { subjectOfChange } from "../../../audit.ts";
 import { awaitFollowers } from "../../../config/group.ts";
+import { loadUsers } from "../../../config/saved-users.ts";
 import { adminFlags, command } from "../../define.ts";
 import { fileOf, withFile } from "./save.ts";
 
@@ -30,7 +31,7 @@ export const load = command({
     const found = parseFile(file.path, text, users.options, host.sha256);
     if (found.errors.length > 0)
       throw new CommandError(`ERR ${[...found.errors, unchanged].join(" ")}`);
-    const changes = await users.load(found.users, text);
+    const changes = await loadUsers(users, found.users, text);
     audit?.about(changes.map(subjectOfChange));
     const isDeleted = users.get(client.session.user.name) === undefined;
     if (!isDeleted) await awaitFollowers(server);

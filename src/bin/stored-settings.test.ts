@@ -3,18 +3,20 @@
 
 import { expect, test, vi } from "vitest";
 import { noAudit } from "../audit/event.ts";
+import { resolveSettings } from "../cli/settings/resolve.ts";
 import { nodePrimitives } from "../platform/crypto/node.ts";
 import { pause } from "../platform/testing/wait.ts";
-import { storedPasswords } from "../servers/redis/config/options.ts";
 import { FakeUsers } from "../servers/redis/testing/users.ts";
 import { UserDirectory } from "../state/acl/directory.ts";
-import { loadUsers } from "./acl-file.ts";
+import { StoredSettings } from "./stored-settings.ts";
 
-function start(users: UserDirectory, text: string): Promise<void> {
-  const node = { engine: { users }, cluster: null };
-  const settings = { file: { parameters: new Map(), users: text } };
-  const logs = { logger: { info() {}, warn() {} } as never, audit: noAudit };
-  return loadUsers(node as never, settings as never, undefined, logs);
+/** @param text - The configuration file. */
+function start(users: UserDirectory, text: string, shutdown = () => {}): Promise<void> {
+  const engine = { users, shutdown, memoryLimits: { valueBytesMax: 1 << 20 } };
+  const node = { engine, cluster: null, status: () => ({ nodeId: "one" }) };
+  const { settings } = resolveSettings({ flags: {}, environment: {}, file: { name: "f", text } });
+  const logs = { logger: { info() {}, warn() {}, error() {} } as never, audit: noAudit };
+  return new StoredSettings(node as never, settings, logs).settle(undefined);
 }
 
 test.each([
@@ -31,7 +33,7 @@ test.each([
   await start(users, `user ${name} on\n`);
   users.use(current);
   users.markKnown();
-  await users.becomesKnown;
+  await pause(1);
   expect(users.all.map((user) => user.name)).toEqual(expected);
 });
 
@@ -41,12 +43,10 @@ test.each([
 ])("stored passwords: a node checks them once it knows the users (%s)", async (rule, stops) => {
   const users = new UserDirectory(new FakeUsers(), nodePrimitives);
   users.isKnown = false;
-  const engine = { users, shutdown: vi.fn() };
-  const file = { parameters: new Map(), users: "", passwordDigest: storedPasswords };
-  const logs = { logger: { error() {} } as never, audit: noAudit };
-  await loadUsers({ engine } as never, { file } as never, undefined, logs);
+  const shutdown = vi.fn();
+  await start(users, "requirepass-digest stored\n", shutdown);
   await users.set("default", [rule]);
   users.markKnown();
   await pause(1);
-  expect(engine.shutdown).toHaveBeenCalledTimes(stops);
+  expect(shutdown).toHaveBeenCalledTimes(stops);
 });

@@ -1,0 +1,147 @@
+/**
+ * Turns the options of a start into *offers*, one for each setting that is stored with the data, so
+ * that passwords, users, parameters and thresholds can all follow the rule in `startup-rule.ts`.
+ * @module
+ */
+import { defaultName, type UserDirectory } from "../../../state/acl/directory.ts";
+import { passwordSetting, userSetting } from "../../../state/acl/setting-history.ts";
+import type { User } from "../../../state/acl/user.ts";
+import { parseFile } from "../acl-file.ts";
+import type { Engine } from "../engine-api.ts";
+import { defaultOf, groupNames, normalized } from "./group.ts";
+import { shared } from "./parameters.ts";
+
+/** An ACL file, or the `user` lines of a configuration file. */
+export interface UserFile {
+  readonly setting: "aclfile" | "user";
+  /** It has no syntax errors. One character per byte. */
+  readonly text: string;
+}
+
+/** The options that were given explicitly. An absent part is neither compared nor recorded. */
+export interface StartupOptions {
+  /** The SHA-256 of `requirepass`, in hexadecimal. */
+  readonly password?: string | undefined;
+  readonly file?: UserFile | undefined;
+  /** By their names in `storedNames`. */
+  readonly parameters?: ReadonlyMap<string, string> | undefined;
+  /** The value of `prefer-settings`. */
+  readonly prefer?: "stored" | "startup" | undefined;
+}
+
+export interface Offer {
+  /** The name of the setting in the `SettingHistory`. */
+  readonly name: string;
+  /** Names the option in messages, so it contains neither a value nor a user's name. */
+  readonly label: string;
+  /** The digest of the option, or undefined if it was not given. */
+  readonly option: string | undefined;
+  /** The value that the option, or its absence, asks for. "" stands for a user's deletion. */
+  wanted(): string;
+  stored(): string;
+}
+
+/** The CONFIG parameters that are stored with the data. */
+export const storedNames: readonly string[] = [...groupNames, ...Object.keys(shared)];
+
+export function passwordOffer(users: UserDirectory, password: string): Offer {
+  return {
+    name: passwordSetting,
+    label: passwordSetting,
+    option: users.history.digestOf(password),
+    wanted: () => password,
+    stored: () => users.storedDefault().passwords.join(),
+  };
+}
+
+/** @param node - Its engine may be replaced at any time. @throws CONFIG_INVALID. */
+export function parameterOffers(
+  node: { readonly engine: Engine },
+  given: ReadonlyMap<string, string>,
+): Offer[] {
+  const { users } = node.engine;
+  return storedNames.map((name) => {
+    const text = given.get(name);
+    const wanted = text === undefined ? defaultOf(node, name) : normalized(name, text);
+    const stored = (): string | undefined =>
+      groupNames.includes(name)
+        ? users.storedParameter(name)
+        : node.engine.known?.sharedSettings.get(name);
+    return {
+      name,
+      label: name,
+      option: text === undefined ? undefined : users.history.digestOf(wanted),
+      wanted: () => wanted,
+      stored: () => normalized(name, stored() ?? defaultOf(node, name)),
+    };
+  });
+}
+
+export function userOf(setting: string): string {
+  return setting.slice(userSetting("").length);
+}
+
+export function withPasswordsOf(user: User, { nopass, passwords }: User): User {
+  const changed = user.copy({ openChannels: false });
+  const rules = nopass ? ["nopass"] : ["resetpass", ...passwords.map((digest) => `#${digest}`)];
+  for (const rule of rules) changed.change(rule);
+  return changed;
+}
+
+/**
+ * The option of each line, by the name of its setting. It is a digest of the passwords, a space,
+ * and a digest of all rules. Comments, spelling and `acl-pubsub-default` make no difference.
+ */
+export function lineOptions({ history, host }: UserDirectory, text: string): Map<string, string> {
+  const { users } = parseFile("", text, { openChannels: false }, host.sha256);
+  const optionOf = (user: User): string => {
+    const passwords = user.nopass ? "nopass" : user.passwords.toSorted().join();
+    return `${history.digestOf(passwords)} ${history.digestOf(user.toString())}`;
+  };
+  return new Map([...users].map(([name, user]) => [userSetting(name), optionOf(user)]));
+}
+
+/** True if two results of `lineOptions` have the same passwords. */
+export function hasSamePasswords(one: string | undefined, other: string | undefined): boolean {
+  return one !== undefined && one.split(" ")[0] === other?.split(" ")[0];
+}
+
+function storedRules(users: UserDirectory, name: string): string {
+  return (name === defaultName ? users.storedDefault() : users.get(name))?.toString() ?? "";
+}
+
+function lineNumbers(text: string): Map<string | undefined, number> {
+  return new Map(text.split("\n").map((line, n) => [/^\s*user (\S+)/.exec(line)?.[1], n + 1]));
+}
+
+/** One offer for each line. `requirepass` overrides the passwords in the line of "default". */
+export function lineOffers(
+  users: UserDirectory,
+  { setting, text }: UserFile,
+  how: { readonly openChannels: boolean; readonly hasPassword: boolean },
+): Offer[] {
+  const options = lineOptions(users, text);
+  const numbers = lineNumbers(text);
+  const place = setting === "user" ? "directive" : "line";
+  return [...parseFile("", text, how, users.host.sha256).users].map(([name, user]) => {
+    const isOverridden = name === defaultName && how.hasPassword;
+    return {
+      name: userSetting(name),
+      label: `${setting} (${place} ${numbers.get(name)})`,
+      option: options.get(userSetting(name)),
+      wanted: () => String(isOverridden ? withPasswordsOf(user, users.storedDefault()) : user),
+      stored: () => storedRules(users, name),
+    };
+  });
+}
+
+/** The offer for a user who has no line. */
+export function omissionOffer(users: UserDirectory, { setting }: UserFile, name: string): Offer {
+  return {
+    name: userSetting(name),
+    label: `${setting} (omits a user)`,
+    option: undefined,
+    wanted: () => "",
+    stored: () => storedRules(users, name),
+  };
+}

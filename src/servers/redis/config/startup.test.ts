@@ -1,0 +1,266 @@
+// Goal: whatever the order of commands, edits, restores and upgrades, the latest change of a
+// setting is in effect on a single node.
+// Method: a real node is given the options of each start. Only its rows remember earlier ones.
+// @module-tag virtual-time
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { openTestNode, type TestNode } from "../../../node/testing/harness.ts";
+import { MemoryDisk } from "../../../platform/testing/memory-disk.ts";
+import { pause } from "../../../platform/testing/wait.ts";
+import type { UserDirectory } from "../../../state/acl/directory.ts";
+import { parseFile } from "../acl-file.ts";
+import { loadUsers, noteSaved } from "./saved-users.ts";
+import {
+  accepted,
+  type Configuration,
+  configSet,
+  digestOf,
+  fileOf,
+  parameterOf,
+  startWith,
+} from "./testing/starts.ts";
+
+let node: TestNode;
+let users: UserDirectory;
+
+beforeEach(async () => {
+  node = await openTestNode(new MemoryDisk());
+  users = node.node.engine.users;
+});
+afterEach(() => node.node.close());
+
+const start = async (configuration: Configuration): Promise<string[]> =>
+  (await startWith(node, configuration)).overruled.labels;
+const restore = () => users.update(() => ({ rows: users.history.restoring() }));
+const policy = "maxmemory-policy";
+
+/** Writes rows as 1.0.0-rc.4 does, without a history. */
+function writeOld(rows: Record<string, string>) {
+  const change = ([name, to]: [string, string]) => ({ name, from: users.rows.get(name) ?? "", to });
+  return users.update(() => ({ rows: Object.entries(rows).map(change) }));
+}
+
+// `a` is a start with the password a, `-` one without a password, and `=a` is CONFIG SET.
+test.each([
+  ["a =b a", "b"],
+  ["a b -", "b"],
+  ["a =b - a", "b"],
+  ["a =b c", "c"],
+  ["a b a", "a"],
+  ["a =b =c b", "c"],
+  ["a =b =c a b", "b"],
+  ["a =b =a b", "a"],
+  ["- =a =b - a", "b"],
+])("startup options: %s leaves the password %s", async (steps, expected) => {
+  for (const step of steps.split(" ")) {
+    if (step.startsWith("=")) await configSet(node, "requirepass", step[1]);
+    else await start(step === "-" ? {} : { password: step });
+  }
+  expect(accepted(node, ..."abc")).toBe(expected);
+});
+
+test.each([
+  ["1 =2 1", "2"],
+  ["1 =2 3", "3"],
+  ["1 =2 -", "0"],
+  ["- =2 -", "2"],
+  ["1 =2 =3 2", "3"],
+  ["1 =0 =3 -", "3"],
+  ["- =1 =2 - 1", "1"],
+  ["1024 =2 1kb", "2"],
+])("startup options: %s leaves maxmemory at %s", async (steps, expected) => {
+  for (const step of steps.split(" ")) {
+    if (step.startsWith("=")) await configSet(node, "maxmemory", step.slice(1));
+    else await start(step === "-" ? {} : { parameters: { maxmemory: step } });
+  }
+  expect(parameterOf(node, "maxmemory")).toBe(expected);
+});
+
+test("startup options: thresholds follow the rule, and databases only grows", async () => {
+  const name = "hash-max-listpack-entries";
+  await start({ parameters: { [name]: "10", databases: "32" } });
+  await node.node.engine.sharedSettings.set(new Map([[name, "20"]]));
+  const outdated = await start({ parameters: { [name]: "10", databases: "20" } });
+  expect(outdated).toEqual(["databases", name]);
+  expect([parameterOf(node, name), parameterOf(node, "databases")]).toEqual(["20", "32"]);
+  expect(await start({})).toEqual([]);
+  expect([parameterOf(node, name), parameterOf(node, "databases")]).toEqual(["512", "32"]);
+});
+
+test("startup options: an option is reported exactly while its value is not in effect", async () => {
+  const parameters = { [policy]: "allkeys-lru", "notify-keyspace-events": "EKAn" };
+  const startup = await startWith(node, {
+    password: "a",
+    users: ["default on nopass"],
+    parameters,
+  });
+  expect(startup.overruled.labels).toEqual([]);
+  expect(parameterOf(node, "notify-keyspace-events")).toBe("AKEn");
+  await configSet(node, policy, "noeviction");
+  await configSet(node, "requirepass", "b");
+  expect(startup.overruled.labels).toEqual(["requirepass", policy]);
+  startup.reread({ password: digestOf("b"), parameters: new Map([[policy, "noeviction"]]) });
+  expect(startup.overruled.labels).toEqual([]);
+});
+
+test("startup options: an unchanged start writes nothing", async () => {
+  const configuration = { password: "a", users: ["app on >x"], parameters: { maxmemory: "1gb" } };
+  await start(configuration);
+  await start(configuration);
+  const { appliedIndex } = node.node.engine;
+  await start(configuration);
+  expect(node.node.engine.appliedIndex).toBe(appliedIndex);
+});
+
+test("startup options: the history is bounded, and an unchanged option needs none", async () => {
+  await start({ password: "a", users: ["leaver on >x"] });
+  await users.delete(["leaver"]);
+  await configSet(node, "requirepass", "b");
+  const names = Array.from({ length: 700 }, (_, n) => `temporary${n}`);
+  for (const rule of ["on", "off", "on >y"]) {
+    const text = fileOf(names.map((name) => `${name} ${rule}`));
+    const found = parseFile("", text, users.options, users.host.sha256).users;
+    await users.update(() => ({ users: found }));
+  }
+  await users.delete(names);
+  expect(users.rows.size).toBeLessThan(1050);
+  await start({ password: "a", users: ["# managed", "leaver on >x"] });
+  expect(accepted(node, "a", "b", "leaver x")).toBe("b");
+});
+
+test("ACL file: only edited lines change their users", async () => {
+  const logins = ["leaver x", "app x", "app y", "guest x", "manual x"];
+  await start({ users: ["leaver on >x", "app on >x +get"] });
+  await users.delete(["leaver"]);
+  await users.set("app", ["resetpass", ">y"]);
+  await users.set("manual", ["on", ">x"]);
+  const edited = ["# managed", `leaver  on #${digestOf("x")}`, "app on >x +set", "guest on >x"];
+  expect(await start({ users: edited })).toEqual(["aclfile (line 2)", "aclfile (line 3)"]);
+  expect(accepted(node, ...logins)).toBe("app y,guest x,manual x");
+  expect(String(users.get("app"))).toContain("+set");
+  await start({ users: ["app on >z +set"] });
+  expect(accepted(node, ...logins, "app z")).toBe("manual x,app z");
+});
+
+test("ACL file: a change of acl-pubsub-default is no edit of the lines", async () => {
+  await start({ users: ["leaver on >x"] });
+  await users.delete(["leaver"]);
+  await start({ users: ["leaver on >x"] });
+  const parameters = { "acl-pubsub-default": "allchannels" };
+  await start({ users: ["leaver on >x", "app on >x"], parameters });
+  expect(accepted(node, "leaver x")).toBe("");
+  expect(String(users.get("app"))).toContain("&*");
+});
+
+test("ACL file: one that a tool puts back after ACL SAVE revives nobody", async () => {
+  await start({ users: ["leaver on >x"] });
+  await users.delete(["leaver"]);
+  await users.set("added", ["on", ">x"]);
+  await noteSaved({ users, cluster: null, relays: false }, fileOf(["added on >x"]));
+  await start({ users: ["leaver on >x"] });
+  expect(accepted(node, "leaver x", "added x")).toBe("");
+});
+
+test("ACL file: one that is reverted after ACL LOAD is an edit", async () => {
+  await start({ users: ["app on >x"] });
+  const text = fileOf(["app on >y", "guest on >x"]);
+  await loadUsers(users, parseFile("", text, users.options, users.host.sha256).users, text);
+  await start({ users: ["app on >x"] });
+  expect(accepted(node, "app x", "app y", "guest x")).toBe("app x");
+});
+
+const original = {
+  password: "a",
+  users: ["leaver on >x"],
+  parameters: { [policy]: "allkeys-lru" },
+};
+
+test.each([
+  ["stored", "b", "noeviction"],
+  ["startup", "a,leaver x", "allkeys-lru"],
+] as const)(
+  "restore: the first start asks, and keeps the %s side",
+  async (prefer, logins, kept) => {
+    await start(original);
+    await start({ password: "b", users: ["app on >x"] });
+    await restore();
+    await expect(start(original)).rejects.toThrow(
+      /RESTORE_SETTINGS_DIFFER.*requirepass, aclfile \(line 1\), aclfile \(omits a user\), maxmemory-/,
+    );
+    for (const configuration of [{ ...original, prefer }, original]) {
+      await start(configuration);
+      expect([accepted(node, "a", "b", "leaver x"), parameterOf(node, policy)]).toEqual([
+        logins,
+        kept,
+      ]);
+    }
+  },
+);
+
+test("restore: options that agree, and a file that the database knows, need no decision", async () => {
+  await start(original);
+  await users.delete(["leaver"]);
+  await restore();
+  expect(await start({ ...original, parameters: {} })).toEqual(["aclfile (line 1)"]);
+  expect([accepted(node, "a", "leaver x"), parameterOf(node, policy)]).toEqual([
+    "a",
+    "allkeys-lru",
+  ]);
+});
+
+test("restore: a look without the configuration does not make it seem edited", async () => {
+  await start(original);
+  await start({ password: "b", users: [], parameters: { [policy]: "volatile-ttl" } });
+  await restore();
+  await start({});
+  await start(original);
+  expect(accepted(node, "a", "b", "leaver x")).toBe("b");
+  expect(parameterOf(node, policy)).toBe("volatile-ttl");
+});
+
+test("restore: a database that never had a password gets the configured one", async () => {
+  await start({});
+  await restore();
+  await start({ password: "a", prefer: "stored" });
+  expect(accepted(node, "a", "any")).toBe("a");
+});
+
+test("upgrade: the first start of a database from rc.4 changes no effective value", async () => {
+  const name = "hash-max-listpack-entries";
+  await node.node.engine.sharedSettings.set(new Map([[name, "20"]]));
+  await writeOld({
+    default: `on #${digestOf("c")} ~* &* +@all`,
+    "replaced passwords": `${digestOf("b")} ${digestOf("a")}`,
+    "acl file": digestOf(fileOf(original.users)),
+    // A single node ignored these.
+    "config maxmemory": "=1mb",
+    "config maxmemory-policy": "=volatile-lru",
+  });
+  const parameters = { ...original.parameters, [name]: "10" };
+  for (const lines of [["# edited", ...original.users], original.users]) {
+    await start({ ...original, users: lines, parameters });
+    expect(accepted(node, ..."abc", "leaver x")).toBe("c");
+    const values = ["maxmemory", policy, name].map((one) => parameterOf(node, one));
+    expect(values).toEqual(["0", "allkeys-lru", "20"]);
+  }
+});
+
+test("downgrade: a password that rc.4 has replaced in the meantime stays replaced", async () => {
+  await start({ password: "a" });
+  const replaced = `${digestOf("b")} ${digestOf("a")}`;
+  await writeOld({ default: `on #${digestOf("c")} +@all`, "replaced passwords": replaced });
+  await start({ password: "b" });
+  expect(accepted(node, ..."abc")).toBe("c");
+});
+
+test("startup options: edits apply to a node that cannot store them, but lock its users", async () => {
+  await start({ password: "a", users: ["leaver on >x"] });
+  const refusal = vi.spyOn(users, "update").mockRejectedValue(new Error("the disk is full"));
+  const failing = vi.fn();
+  const edited = { password: "b", users: [], parameters: { maxmemory: "7" } };
+  await startWith(node, edited, { failing });
+  expect(failing.mock.calls[0][0]).toEqual(["requirepass", "aclfile (omits a user)", "maxmemory"]);
+  expect([accepted(node, "a", "b", "leaver x"), parameterOf(node, "maxmemory")]).toEqual(["", "7"]);
+  refusal.mockRestore();
+  await pause(1000);
+  expect([accepted(node, "a", "b", "leaver x"), users.isStored]).toEqual(["b", true]);
+});

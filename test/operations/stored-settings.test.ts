@@ -1,0 +1,72 @@
+// Goal: `serve` and the library keep the latest change of a setting, and say which options they
+// overrule.
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test, vi } from "vitest";
+import { open, restoreBackup } from "../../src/index.ts";
+import { Client } from "../support/resp.ts";
+import { Server, temporaryFolder, writeKek } from "../support/server.ts";
+
+const policy = "maxmemory-policy";
+
+test("stored settings: health names an overruled option until the file is rewritten", async () => {
+  const config = join(temporaryFolder(), "redis.conf");
+  writeFileSync(config, `${policy} allkeys-lru\nhash-max-listpack-entries 9\n`, { mode: 0o600 });
+  const server = await new Server({ flags: ["--config", config] }).start();
+  const overruled = async () =>
+    /startup options \((.*)\):.*\[overruled-option]/.exec((await server.run("health")).output)?.[1];
+  expect(await overruled()).toBe(undefined);
+  const first = await server.client();
+  await first.call("MULTI");
+  await first.call("CONFIG", "SET", policy, "volatile-ttl");
+  await first.call("CONFIG", "SET", policy, "volatile-lfu");
+  await first.call("CONFIG", "GET", policy);
+  expect(String(await first.call("EXEC"))).toBe(`OK,OK,${policy},volatile-lfu`);
+  await first.call("CONFIG", "SET", "hash-max-listpack-entries", "8");
+  await server.stop();
+  await server.start();
+  const client = await server.client();
+  expect(String(await client.call("CONFIG", "GET", policy))).toContain("volatile-lfu");
+  expect(await overruled()).toBe(`${policy}, hash-max-listpack-entries`);
+  await client.call("CONFIG", "REWRITE");
+  expect(readFileSync(config, "utf8")).toBe(
+    `${policy} volatile-lfu\nhash-max-listpack-entries 8\n`,
+  );
+  expect(await overruled()).toBe(undefined);
+  await server.stop();
+
+  // The library has its own previous start, so its lack of options removes none.
+  const { dataDir, stateDir, spec: kek } = server;
+  await using db = await open({ dataDir, stateDir, kek });
+  expect([...(await db.execute("CONFIG", "GET", policy)).values()]).toEqual(["volatile-lfu"]);
+});
+
+test("stored settings: the options of the library follow the same rule", async () => {
+  const warnings = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  const folder = temporaryFolder();
+  writeKek(join(folder, "kek"));
+  const common = { kek: `file:${folder}/kek`, stateDir: `${folder}/state` };
+  const backup = join(folder, "backup");
+  const options = { ...common, dataDir: `${folder}/data`, backup, maxmemory: 1 << 30 };
+  {
+    await using db = await open(options);
+    await db.listen({ port: 0, password: "leaked" });
+    await db.execute("CONFIG", "SET", "maxmemory", "1", "requirepass", "current");
+    expect(warnings).not.toHaveBeenCalled();
+  }
+  {
+    await using db = await open(options);
+    await expect(db.execute("SET", "k", "v")).rejects.toThrow("OOM");
+    const client = await Client.open(await db.listen({ port: 0, password: "leaked" }));
+    expect(String(await client.call("AUTH", "leaked").catch(String))).toContain("WRONGPASS");
+    expect(String(await client.call("AUTH", "current"))).toBe("OK");
+    expect(warnings.mock.calls.join()).toMatch(/values: maxmemory\..*values: requirepass\./);
+    await db.backup();
+  }
+  const copy = { ...common, dataDir: `${folder}/copy` };
+  await restoreBackup({ ...copy, backup });
+  await expect(open({ ...copy, maxmemory: 1 << 30 })).rejects.toThrow("RESTORE_SETTINGS_DIFFER");
+  await using db = await open({ ...copy, maxmemory: 1 << 30, preferSettings: "startup" });
+  expect(await db.execute("SET", "k", "v")).toBe("OK");
+  warnings.mockRestore();
+});
