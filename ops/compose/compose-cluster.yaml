@@ -16,6 +16,8 @@ x-node: &node
   environment:
     STRONGROOM_KEK: file:/run/secrets/kek
     STRONGROOM_REQUIREPASS: ${PASSWORD:?write PASSWORD=... into the file .env}
+    # After a restore of another password: `stored` keeps that one, and `startup` replaces it.
+    # STRONGROOM_PREFER_SETTINGS: stored
     STRONGROOM_FOUNDERS: "3"
     STRONGROOM_ETCD: http://etcd-1:2379,http://etcd-2:2379,http://etcd-3:2379
     # For Amazon SQS clients, remove the # before the four lines with 9324.

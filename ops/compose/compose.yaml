@@ -10,6 +10,8 @@ services:
     environment:
       STRONGROOM_KEK: file:/run/secrets/kek
       STRONGROOM_REQUIREPASS: ${PASSWORD:?write PASSWORD=... into the file .env}
+      # After a restore of another password: `stored` keeps that one, and `startup` replaces it.
+      # STRONGROOM_PREFER_SETTINGS: stored
       # For Amazon SQS clients, remove the # before both lines with 9324.
       # STRONGROOM_SQS_PORT: "9324"
     secrets: [kek]

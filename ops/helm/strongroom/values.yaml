@@ -121,6 +121,9 @@ backup:
 
 # Further settings, as lines of redis.conf.
 config: ""
+# For the first start after a restore, if the backup has other passwords, users or limits than this
+# release: `stored` keeps those of the backup, and `startup` replaces them.
+preferSettings: ""
 # Variables of the nodes, such as the credentials of a cloud.
 env: []
 envFrom: []

@@ -154,6 +154,13 @@ test("risks: each counter that is running out is reported", () => {
   expect(found[0].todo).toContain("retire");
 });
 
+test("risks: overruled options are named", () => {
+  expect(risks({}, { overruled: [] })).toEqual([]);
+  const found = risks({}, { overruled: ["requirepass", "maxmemory"] });
+  expect(brief(found)).toBe("overruled-option advisory");
+  expect(found[0].what).toContain("(requirepass, maxmemory)");
+});
+
 test("risks: an old feature level is reported with the fixes that it lacks", () => {
   const found = risks({}, { featureLevel: 1 }).slice(1);
   expect(found).toMatchObject([{ name: "old-feature-level", level: "advisory" }]);

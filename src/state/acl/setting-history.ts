@@ -9,7 +9,7 @@
  *
  * 1.0.0-rc.4 knows only the rows `replaced passwords` and `acl file`. They are kept current, so
  * that such a node revives nothing, and they are read, because it writes no others.
- * See docs/formats/physical-keys.md, and `servers/redis/config/startup-rule.ts` for the rule.
+ * See docs/formats/internal-database.md, and `servers/redis/config/startup-rule.ts` for the rule.
  * @module
  */
 import type { RowChange } from "../keyspace/stored-rows.ts";

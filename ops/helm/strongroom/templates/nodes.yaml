@@ -157,7 +157,7 @@ spec:
             {{- end }}
             {{- end }}
             {{- $backup := ternary "/var/backups/strongroom/backup" .Values.backup.destination (ne .Values.backup.existingClaim "") }}
-            {{- $optional := dict "BACKUP" $backup "ADMIN_URL" .Values.console.url "HEALTH_METRICS" .Values.serviceMonitor.enabled }}
+            {{- $optional := dict "BACKUP" $backup "PREFER_SETTINGS" .Values.preferSettings "ADMIN_URL" .Values.console.url "HEALTH_METRICS" .Values.serviceMonitor.enabled }}
             {{- range $key, $value := omit .Values.backup "destination" "existingClaim" }}
             {{- $_ := set $optional (print "BACKUP_" (snakecase $key | upper)) $value }}
             {{- end }}
