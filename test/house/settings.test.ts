@@ -33,6 +33,6 @@ test("settings: the library and CONFIG GET offer only settings that reach the no
   // `open` itself handles the first two, and passes the others to the Redis server.
   expect(settingsWith("library").filter((name) => !ofNode.includes(name))).toEqual([
     ...["kek", "audit-log"],
-    ...["maxmemory", "maxmemory-policy", "notify-keyspace-events"],
+    ...["maxmemory", "maxmemory-policy", "notify-keyspace-events", "prefer-settings"],
   ]);
 });

@@ -5,7 +5,7 @@
 // @module-tag minio
 // @module-tag openssl
 import { randomBytes } from "node:crypto";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { AwsKmsServer } from "../../src/crypto/kek/aws/testing/server.ts";
@@ -18,6 +18,7 @@ import { until } from "../../src/platform/testing/wait.ts";
 import { chart, type Manifest, podsOf, preparePod, render, template } from "../support/chart.ts";
 import { startMinio } from "../support/minio.ts";
 import { startProgram } from "../support/program.ts";
+import { Client } from "../support/resp.ts";
 import { freePort, runProgram, temporaryFolder } from "../support/server.ts";
 
 const hosts = {
@@ -120,6 +121,36 @@ test.each(readdirSync(join(chart, "examples")))("chart: %s starts a node, twice"
     const { status, output } = await node.ended;
     expect([status, output]).toEqual([0, expect.not.stringContaining('"level":50')]);
   }
+});
+
+test("chart: the password follows an edit and a rollback, and a restore asks", async () => {
+  const top = temporaryFolder();
+  const kek = { kek: randomBytes(32) };
+  const port = await freePort();
+  const podWith = async (password: string, values = "") => {
+    const all = `kek.existingSecret=kek,backup.existingClaim=backup${values}`;
+    const secrets = { kek, "db-strongroom": { password } };
+    const ports = { STRONGROOM_PORT: String(port), STRONGROOM_ADMIN_PORT: "0" };
+    return { ...preparePod(render("--set", all), secrets, top), ...ports };
+  };
+  /** @returns the passwords that work, or the code of the refusal. */
+  const deploy = async (password: string, values?: string): Promise<string> => {
+    const node = startProgram(["serve"], { environment: await podWith(password, values) });
+    await until(() => node.output.includes("is ready") || !node.alive);
+    if (!node.alive) return String(/RESTORE_\w+/.exec(node.output) ?? node.output);
+    const client = await Client.open({ port });
+    const words = ["one", "two"];
+    const replies = await Promise.all(words.map((word) => client.call("AUTH", word).catch(String)));
+    await node.stop();
+    return words.filter((_, n) => String(replies[n]) === "OK").join();
+  };
+  for (const password of ["one", "two", "one"]) expect(await deploy(password)).toBe(password);
+  const data = `${top}/var/lib/strongroom/data`;
+  rmSync(data, { recursive: true });
+  const restore = await runProgram(["backup", "restore", "--data-dir", data], await podWith("two"));
+  expect(restore.status, restore.output).toBe(0);
+  expect(await deploy("two")).toBe("RESTORE_SETTINGS_DIFFER");
+  expect(await deploy("two", ",preferSettings=startup")).toBe("two");
 });
 
 const cluster = ["--set", "kek.existingSecret=kek,cluster.enabled=true"];

@@ -4,7 +4,7 @@
  * @module
  */
 import { execFileSync } from "node:child_process";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { root, temporaryFolder } from "./server.ts";
 
@@ -66,8 +66,10 @@ export function preparePod(objects: readonly Manifest[], existing: Entries, top:
   for (const { name, mountPath } of volumeMounts) {
     mkdirSync(top + mountPath, { recursive: true });
     const volume = volumes.find((one: Manifest) => one.name === name);
-    for (const [file, content] of Object.entries(filesOf(volume, entries)))
+    for (const [file, content] of Object.entries(filesOf(volume, entries))) {
+      rmSync(join(top, mountPath, file), { force: true });
       writeFileSync(join(top, mountPath, file), content, { mode: 0o440 });
+    }
   }
   // The image sets this variable.
   const environment: Record<string, string> = {

@@ -209,7 +209,7 @@ export const restoreErrors = {
   },
   RESTORE_SETTINGS_DIFFER: {
     retryable: false,
-    what: "the restored data has other values than these startup options, and either may be outdated",
+    what: "the restored data differs from these startup options, and either may be outdated",
     kept: "the data and its settings are unchanged, and no client was admitted",
     todo:
       "start once with `--prefer-settings stored` to keep the restored values, or with " +

@@ -56,8 +56,10 @@ async function shared() {
 
 test("front ends: each gets the key events and changed keys that it asked for", async () => {
   const { one, two, library } = await shared();
-  one.send("hello 3", "config set notify-keyspace-events E$", "psubscribe *", "client tracking on");
-  two.send("hello 3", "config set notify-keyspace-events Eh", "psubscribe *", "client tracking on");
+  // CONFIG SET would store one value for both.
+  one.redis.settings.set("notify-keyspace-events", "E$");
+  two.redis.settings.set("notify-keyspace-events", "Eh");
+  for (const each of [one, two]) each.send("hello 3", "psubscribe *", "client tracking on");
   for (const each of [one, two]) each.send("get k", "echo end");
   for (const each of [one, two]) await each.next("end\r\n");
   await library.call(null, 0, ["set", "k", "1"]);

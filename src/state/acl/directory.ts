@@ -104,7 +104,7 @@ export interface UserChange {
 
 /** The contents of one write. */
 export interface Update {
-  /** The new users by name, null for a deleted one. As in an ACL file, they replace the old ones. */
+  /** The new users by name, null for a deleted one. They replace the old ones entirely. */
   readonly users?: ReadonlyMap<string, User | null>;
   /** The new values of CONFIG parameters, null to remove one. */
   readonly parameters?: ReadonlyMap<string, string | null>;

@@ -84,7 +84,7 @@ export function mayStoreLater({ cluster }: Pick<ServerContext, "cluster">, name:
 }
 
 /**
- * Stores validated values for the group, in one write. If that fails, the stored values apply again.
+ * Stores validated values for the group, in one write. If that fails, the old ones apply again.
  * @throws CommandError if the node does not accept writes.
  */
 export async function setForGroup(server: ServerContext, all: readonly SettingChange[]) {

@@ -1,5 +1,5 @@
-// Goal: the nodes of a group agree on the latest change, also in the middle of a deployment or of an
-// upgrade from 1.0.0-rc.4.
+// Goal: the nodes of a group agree on the latest change, also in the middle of a deployment or of
+// an upgrade from 1.0.0-rc.4.
 // @module-tag virtual-time
 // @module-tag slow
 import { afterEach, beforeEach, expect, test, vi } from "vitest";

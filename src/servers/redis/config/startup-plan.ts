@@ -1,6 +1,6 @@
 /**
- * Applies the rule of `startup-rule.ts` to all options of a start, and changes nothing. Most of this
- * module concerns a node without a previous start:
+ * Applies the rule of `startup-rule.ts` to all options of a start, and changes nothing. Most of
+ * this module concerns a node without a previous start:
  *
  * | The node | An option that differs from the stored value |
  * |---|---|

@@ -22,7 +22,7 @@ export type FirstStart = "stored" | "startup" | "unless-replaced" | "refuse";
 export type Verdict = "agrees" | "applies" | "overruled" | "conflict";
 
 /** An option whose value is not the stored one. */
-export interface Difference {
+interface Difference {
   /** The name of the setting. */
   readonly name: string;
   /** The digest of the option, or undefined if there is no option, which asks for the default. */

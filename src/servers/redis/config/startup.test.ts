@@ -86,7 +86,7 @@ test("startup options: thresholds follow the rule, and databases only grows", as
   expect([parameterOf(node, name), parameterOf(node, "databases")]).toEqual(["512", "32"]);
 });
 
-test("startup options: an option is reported exactly while its value is not in effect", async () => {
+test("startup options: an option is reported while its value is not in effect", async () => {
   const parameters = { [policy]: "allkeys-lru", "notify-keyspace-events": "EKAn" };
   const startup = await startWith(node, {
     password: "a",
@@ -184,7 +184,7 @@ test.each([
     await start({ password: "b", users: ["app on >x"] });
     await restore();
     await expect(start(original)).rejects.toThrow(
-      /RESTORE_SETTINGS_DIFFER.*requirepass, aclfile \(line 1\), aclfile \(omits a user\), maxmemory-/,
+      /RESTORE_SETTINGS_DIFFER.*requirepass, aclfile \(line 1\), aclfile \(omits a user\), maxm/,
     );
     for (const configuration of [{ ...original, prefer }, original]) {
       await start(configuration);
@@ -196,7 +196,7 @@ test.each([
   },
 );
 
-test("restore: options that agree, and a file that the database knows, need no decision", async () => {
+test("restore: options that agree, and a known file, need no decision", async () => {
   await start(original);
   await users.delete(["leaver"]);
   await restore();
@@ -252,7 +252,7 @@ test("downgrade: a password that rc.4 has replaced in the meantime stays replace
   expect(accepted(node, ..."abc")).toBe("c");
 });
 
-test("startup options: edits apply to a node that cannot store them, but lock its users", async () => {
+test("startup options: unstored edits apply to their node, but lock its users", async () => {
   await start({ password: "a", users: ["leaver on >x"] });
   const refusal = vi.spyOn(users, "update").mockRejectedValue(new Error("the disk is full"));
   const failing = vi.fn();

@@ -40,7 +40,7 @@ const retryMs = 200;
 const waitMsMax = 5000;
 const labelsMax = 20;
 
-export interface StartupNode extends StartingNode {
+interface StartupNode extends StartingNode {
   readonly cluster: Pick<ClusterMembership, "leads" | "changeUsers" | "peers"> | null;
 }
 
