@@ -21,27 +21,34 @@ import { openAuditLog } from "./audit/place.ts";
 import { StrongroomError } from "./base/errors.ts";
 import { cacheBytesFor, valueBytesFor } from "./base/memory-budget.ts";
 import { parseTime } from "./cli/backup/time.ts";
+import { noteStart } from "./cli/serve/audit.ts";
+import { placementRisks, riskFacts, risksOf } from "./cli/serve/risks.ts";
 import {
   checkBackupOptions,
   checkOpenOptions,
   nodeOptionsOf,
   parametersOf,
+  settingsOfOptions,
 } from "./cli/settings/library.ts";
 import { certificateOf, certificateText } from "./key-management/erasure/certificate.ts";
 import * as backups from "./library/backups.ts";
 import { LibraryClient } from "./library/client.ts";
 import { Database } from "./library/database.ts";
+import { type Ending, watchFailures } from "./library/failures.ts";
 import {
+  checkedListenOptions,
   Listeners,
   type ListenOptions,
   type TcpListener,
   type UnixListener,
 } from "./library/listeners.ts";
+import { withAbsolutePaths } from "./library/paths.ts";
 import { TemporaryPlace } from "./library/temporary.ts";
 import { openNode, type StrongroomNode } from "./node/open.ts";
 import { defaultStateDir } from "./node/state-directory.ts";
 import { systemRandom } from "./platform/crypto/random.ts";
 import { NodeDisk } from "./platform/disk/disk.ts";
+import { restoreModes } from "./platform/disk/group-volume.ts";
 import { systemClock } from "./platform/process/clock.ts";
 import { memoryBytes } from "./platform/process/memory.ts";
 import { keepAliveScheduler, keepingAlive, systemScheduler } from "./platform/process/scheduler.ts";
@@ -117,12 +124,12 @@ export class Strongroom extends Database {
 
   readonly #events = new EventEmitter();
 
-  /** Use `open`. @param revoked - Resolves when the node must lock. */
+  /** Use `open`. @param ending - Resolves when the node must close. */
   constructor(
     node: StrongroomNode,
     session: LibraryClient,
     auditLog: AuditLog | null,
-    revoked?: Promise<StrongroomError>,
+    ending?: Promise<Ending>,
     temporary: TemporaryPlace | null = null,
   ) {
     super(session, 0);
@@ -131,25 +138,31 @@ export class Strongroom extends Database {
     this.#auditLog = auditLog;
     this.#listeners = new Listeners(session.server);
     this.#temporary = temporary;
-    void revoked?.then(async (error) => {
+    void ending?.then(async ({ event, error }) => {
+      this.#closing ??= this.#closeAll(event === "failed" ? error : undefined);
       // Callers of `close` still receive the error.
-      await this.close().catch(() => {});
-      this.#events.emit("locked", error);
+      await this.#closing.catch(() => {});
+      this.#events.emit(event, error);
     });
   }
 
-  /** `locked`: `lockWithoutKek` has closed the database. Values may remain in the process. */
-  on(event: "locked", listener: (error: StrongroomError) => void): this {
+  /**
+   * Both events mean that the database has closed itself.
+   * - `locked`: because of `lockWithoutKek`. Values may remain in the process.
+   * - `failed`: after a failure for which `serve` would exit, such as a failed write to the disk.
+   *   Acknowledged writes are safe. Later calls throw the same error, so call `open` again.
+   */
+  on(event: "locked" | "failed", listener: (error: StrongroomError) => void): this {
     this.#events.on(event, listener);
     return this;
   }
 
-  /** The same as `on`, because a database is locked only once. */
-  once(event: "locked", listener: (error: StrongroomError) => void): this {
+  /** The same as `on`, because a database closes only once. */
+  once(event: "locked" | "failed", listener: (error: StrongroomError) => void): this {
     return this.on(event, listener);
   }
 
-  removeListener(event: "locked", listener: (error: StrongroomError) => void): this {
+  removeListener(event: "locked" | "failed", listener: (error: StrongroomError) => void): this {
     this.#events.removeListener(event, listener);
     return this;
   }
@@ -186,9 +199,10 @@ export class Strongroom extends Database {
   listen(options: ListenOptions & { readonly port: number }): Promise<TcpListener>;
   listen(options: ListenOptions): Promise<UnixListener | TcpListener>;
   async listen(options: ListenOptions): Promise<UnixListener | TcpListener> {
+    const checked = checkedListenOptions(options);
     // The rules from earlier `setUser` calls must already apply to the first client.
     await this.#session.alone(() => {});
-    return this.#listeners.listen(options);
+    return this.#listeners.listen(checked);
   }
 
   /**
@@ -263,7 +277,7 @@ export class Strongroom extends Database {
    * then flushes and closes the node. Acknowledged writes are durable even without this call.
    */
   close(): Promise<void> {
-    this.#closing ??= keepingAlive(() => this.#closeAll());
+    this.#closing ??= this.#closeAll();
     return this.#closing;
   }
 
@@ -272,10 +286,19 @@ export class Strongroom extends Database {
     return this.close();
   }
 
-  async #closeAll(): Promise<void> {
-    await Promise.all([this.#listeners.close(), this.#session.close()]);
+  #closeAll(failure?: StrongroomError): Promise<void> {
+    return keepingAlive(() => this.#closeParts(failure));
+  }
+
+  async #closeParts(failure: StrongroomError | undefined): Promise<void> {
+    await Promise.all([this.#listeners.close(), this.#session.close(failure)]);
     this.#session.server.close();
-    this.#auditLog?.note({ event: "node", what: "stop", ...caller });
+    this.#auditLog?.note({
+      event: "node",
+      what: "stop",
+      ...caller,
+      ...(failure && { code: failure.code }),
+    });
     try {
       await this.#node.close();
     } finally {
@@ -286,7 +309,7 @@ export class Strongroom extends Database {
 }
 
 /** The options of `open`, with the directories of a temporary database. */
-type Placed = OpenOptions & { readonly dataDir: string };
+type Placed = OpenOptions & { readonly dataDir: string; readonly stateDir: string };
 
 function refuseShutdown(): never {
   throw new CommandError(
@@ -295,7 +318,7 @@ function refuseShutdown(): never {
 }
 
 function openAudit(options: Placed): Promise<AuditLog | null> {
-  const { dataDir, stateDir = defaultStateDir(), auditLog: file } = options;
+  const { dataDir, stateDir, auditLog: file } = options;
   const world = {
     disk: new NodeDisk(),
     clock: systemClock,
@@ -317,8 +340,9 @@ function openAudit(options: Placed): Promise<AuditLog | null> {
 export async function open(options: OpenOptions): Promise<Strongroom> {
   checkOpenOptions(options, memoryBytes(new NodeDisk()));
   const entries = Object.entries(options).filter(([, value]) => value !== undefined);
-  const { temporary, ...given } = Object.fromEntries(entries) as Placed;
-  if (temporary !== true) return openPlaced(given, null);
+  const { temporary, ...given } = withAbsolutePaths(Object.fromEntries(entries) as Placed);
+  if (temporary !== true)
+    return openPlaced({ ...given, stateDir: given.stateDir ?? defaultStateDir() }, null);
   const place = new TemporaryPlace();
   try {
     const { dataDir, stateDir } = place;
@@ -329,33 +353,46 @@ export async function open(options: OpenOptions): Promise<Strongroom> {
   }
 }
 
+/** Warns of the risks that `serve` would log, except for swap, which the application controls. */
+async function reportRisks(node: StrongroomNode, options: Placed): Promise<void> {
+  const settings = { ...settingsOfOptions(options), "accept-risk": ["swap"] };
+  const context = { disk: new NodeDisk(), clock: systemClock, environment: process.env };
+  const placement = await placementRisks(context, settings);
+  for (const { name, level, what, todo } of risksOf(
+    settings,
+    placement,
+    riskFacts(context, node, null),
+  ))
+    if (level !== "advisory")
+      process.emitWarning(`Strongroom: ${what} [${name}]`, {
+        code: "STRONGROOM_RISK",
+        detail: todo,
+      });
+}
+
 async function openPlaced(options: Placed, temporary: TemporaryPlace | null): Promise<Strongroom> {
-  const { dataDir, kek = [], worker } = options;
-  const { promise: locked, resolve: revoked } = Promise.withResolvers<StrongroomError>();
+  const { dataDir, stateDir, kek = [], worker, preferSettings } = options;
+  const { deps, ending } = watchFailures();
   const needsKek = temporary !== null && kek.length === 0 && options.encryption !== "off";
   const keks = needsKek ? temporary.keks : [kek].flat();
+  restoreModes([stateDir, dataDir]);
   const auditLog = await openAudit(options);
   const audit = auditLog ?? noAudit;
-  const event = { event: "node", what: "start", ...caller } as const;
+  let node: StrongroomNode | null = null;
   try {
-    const node = await openNode(
+    node = await openNode(
       { ...defaults(), ...nodeOptionsOf(options), dataDir, keks, worker },
-      { audit, revoked, shutdown: refuseShutdown, ...(needsKek && { openKek: temporary.openKek }) },
+      { ...deps, audit, shutdown: refuseShutdown, ...(needsKek && { openKek: temporary.openKek }) },
     );
-    const { nodeId, clusterId } = node.status();
-    if (auditLog !== null) auditLog.nodeId = nodeId;
-    auditLog?.signWith(node.auditKeys());
-    audit.note({ ...event, detail: { cluster: clusterId } });
-    await auditLog?.confirmRun();
+    await noteStart(auditLog, node, node.status(), caller);
+    await reportRisks(node, { ...options, kek: keks });
     const session = new LibraryClient(node, audit, caller);
-    const startup = { parameters: parametersOf(options), prefer: options.preferSettings };
-    await session.server.settle(startup).catch(async (error) => {
-      await node.close();
-      throw error;
-    });
-    return new Strongroom(node, session, auditLog, locked, temporary);
+    await session.server.settle({ parameters: parametersOf(options), prefer: preferSettings });
+    return new Strongroom(node, session, auditLog, ending, temporary);
   } catch (error) {
-    audit.note({ ...event, code: codeOf(error) });
+    audit.note({ event: "node", what: "start", ...caller, code: codeOf(error) });
+    // Report the original failure rather than any cleanup errors.
+    await node?.close().catch(() => {});
     await auditLog?.close();
     throw error;
   }
@@ -373,7 +410,7 @@ export async function listBackups(
   options: backups.BackupOptions,
 ): Promise<backups.BackupTimeline[]> {
   checkReading("listBackups", options);
-  return backups.list(options);
+  return backups.list(withAbsolutePaths(options));
 }
 
 /**
@@ -383,7 +420,7 @@ export async function listBackups(
  */
 export async function verifyBackup(options: backups.VerifyOptions): Promise<backups.Verification> {
   checkReading("verifyBackup", options, ["timeline", "expect", "full"]);
-  return backups.verify(options);
+  return backups.verify(withAbsolutePaths(options));
 }
 
 /**
@@ -399,5 +436,5 @@ export async function restoreBackup(options: backups.RestoreOptions): Promise<ba
   const others = ["time", "timeline", "expect", "stateDir", "cacheBytes", "compress"];
   others.push("accept", "applyErasures", "ignoreErasures");
   checkReading("restoreBackup", { ...rest, time }, others, ["dataDir"]);
-  return backups.restoreTo(rest, time, defaults());
+  return backups.restoreTo(withAbsolutePaths(rest), time, defaults());
 }

@@ -38,8 +38,8 @@ export interface JobOptions {
   readonly graceMs?: number;
   /**
    * The alarm event for a failure. Jobs that share an event raise it once, for the first of them
-   * that fails. Without an event, an expected failure only appears in the status, and a bug becomes
-   * an unhandled rejection, which ends the process.
+   * that fails. Without an event, an expected failure only appears in the status, and a bug goes to
+   * `JobDeps.crashed`.
    */
   readonly alarm?: AlarmEvent;
   /** If the job keeps failing, the alarm is repeated after this long. Default: 10 min. */
@@ -60,6 +60,8 @@ interface JobDeps {
   readonly alarm: Alarm;
   /** Describes an expected failure. Returns null for a bug, whose message may quote user data. */
   readonly explain: (error: unknown) => string | null;
+  /** Gets the bugs of jobs without an alarm. By default, they are unhandled rejections. */
+  readonly crashed?: ((error: unknown) => void) | undefined;
 }
 
 /** The current failure of a job. Times are on the monotonic clock. */
@@ -183,10 +185,12 @@ export class Job {
     // Set before the run starts, because the run itself may call `tick`.
     this.running = promise;
     this.signal = signal;
-    void this.execute(signal).finally(() => {
-      this.running = null;
-      resolve();
-    });
+    void this.execute(signal)
+      .catch(this.deps.crashed)
+      .finally(() => {
+        this.running = null;
+        resolve();
+      });
   }
 
   private async execute(signal: AbortSignal): Promise<void> {

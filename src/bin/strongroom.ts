@@ -14,7 +14,7 @@ import { fileURLToPath } from "node:url";
 import { setFlagsFromString } from "node:v8";
 import type { Audit } from "../audit/event.ts";
 import { type AlarmListener, alarmTable } from "../base/alarm.ts";
-import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import { StrongroomError } from "../base/errors.ts";
 import { installCollector } from "../base/garbage.ts";
 import {
   criticalResidentBytes,
@@ -31,6 +31,7 @@ import type { ServedNode, StartHooks } from "../cli/serve/serve.ts";
 import { StopRequest } from "../cli/serve/stop.ts";
 import type { Settings } from "../cli/settings/resolve.ts";
 import { lockForReading } from "../cli/verify/lock.ts";
+import { isFatal } from "../node/fatal.ts";
 import type { StrongroomNode } from "../node/open.ts";
 import { systemRandom } from "../platform/crypto/random.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
@@ -93,14 +94,7 @@ function alarmOf(logger: Logger): AlarmListener {
     const { severity, message, remedy } = alarmTable[event];
     if (severity !== "info") logger.error({ event, detail, remedy }, message);
     else logger[error === null ? "info" : "warn"]({ event, detail }, message);
-    // After a failed write the process must stop, because the state of the disk is unknown.
-    const failedWrites = ["LOG_WRITE_FAILED", "STORE_WRITE_FAILED", "STORE_TAIL_CHANGED"] as const;
-    if (event === "halted" && isStrongroomError(error, ...failedWrites))
-      stop.request({ kind: "fatal", error });
-    // The backup has shown that this data is outdated, so the next start is refused too.
-    const ends = event === "halted" ? "BACKUP_AHEAD" : "MACHINE_SUPERSEDED";
-    if (isStrongroomError(error, ends, "BACKUP_OF_RECOVERY"))
-      stop.request({ kind: "fatal", error });
+    if (isFatal(event, error)) stop.request({ kind: "fatal", error });
   };
 }
 

@@ -37,9 +37,29 @@ test("order: a read follows a blocking command that finds an element", async () 
 test("order: a change of a user applies to the next call", async () => {
   const { db } = await opened();
   const get = () => db.as("ann").execute("GET", "k");
-  const calls = [db.setUser("ann", "~*", "+get"), get(), db.deleteUser("ann"), get()];
+  const calls = [db.setUser("ann", "on", "~*", "+get"), get(), db.deleteUser("ann"), get()];
   const outcomes = (await Promise.allSettled(calls)).map(({ status }) => status);
   expect(outcomes).toEqual(["fulfilled", "fulfilled", "fulfilled", "rejected"]);
+  await db.close();
+});
+
+test("users: a missing or disabled user has no permission, and cannot become another", async () => {
+  const { db } = await opened();
+  for (const name of [undefined, null, 7]) expect(() => db.as(name as never)).toThrow(TypeError);
+  await db.setUser("ann", "on", "~*", "&*", "+@all");
+  const ann = db.as("ann");
+  expect(() => ann.as("default")).toThrow(TypeError);
+  const calls = () => [
+    ann.execute("GET", "k"),
+    ann.transaction([["SET", "k", "v"]]),
+    ann.watch("k"),
+    ann.publish("c", "m"),
+  ];
+  await Promise.all(calls());
+  const subscription = await ann.subscribe("c", () => {});
+  await db.setUser("ann", "off");
+  await Promise.all(calls().map((call) => expect(call).rejects.toThrow("this user is disabled")));
+  expect((await subscription.closed)?.code).toBe("NOPERM");
   await db.close();
 });
 

@@ -21,7 +21,7 @@ import { arityFits, arityText } from "../state/commands/errors.ts";
 import { commandNamed, withoutContainer } from "../state/commands/table.ts";
 import { CommandError } from "../state/keyspace/errors.ts";
 import type { Argument } from "./replies.ts";
-import { EmbeddedServer, executedByServer, latin1, noUser, type ServerCall } from "./server.ts";
+import { EmbeddedServer, executedByServer, latin1, type ServerCall } from "./server.ts";
 import { type OnMessage, type Subscription, subscribe } from "./subscription.ts";
 
 function bytesOf(argument: Argument): Buffer {
@@ -119,7 +119,8 @@ export class LibraryClient implements Client {
   /** Calls without disk access since this client last yielded to the event loop. */
   private quickCalls = 0;
   private isPumping = false;
-  private isClosing = false;
+  /** The error for all further calls, or null while the database is open. */
+  private closedBy: StrongroomError | null = null;
 
   constructor(node: StrongroomNode, audit: Audit, caller: Pick<AuditEvent, "who" | "from">) {
     this.node = node;
@@ -279,7 +280,7 @@ export class LibraryClient implements Client {
     const spec = commandNamed(name);
     if (spec === undefined) {
       if (!executedByServer.includes(name)) throw unknownCommand(name);
-      if (this.isClosing) throw new StrongroomError("NODE_STOPPING");
+      if (this.closedBy !== null) throw this.closedBy;
       return this.server.find(name, rest.map(bytesOf));
     }
     if (!arityFits(spec.arity, rest.length)) throw new ReplyError(arityText(spec.name));
@@ -290,14 +291,14 @@ export class LibraryClient implements Client {
   /** @throws ReplyError, including for a command that the user may not run. */
   private permitted(user: string | null, db: number, found: Prepared): Prepared {
     if (user === null) return found;
-    const rules = this.users.get(latin1(user));
-    const refusal = rules === undefined ? noUser : refusalOf(rules, found.spec, found.args, db);
+    const rules = this.server.userNamed(user);
+    const refusal = refusalOf(rules, found.spec, found.args, db);
     if (refusal !== null) throw new ReplyError(refusal);
-    return rules?.unrestricted ? found : { ...found, user: latin1(user) };
+    return rules.unrestricted ? found : { ...found, user: latin1(user) };
   }
 
   private enqueue(start: Call["start"], command?: NamedCommand): Promise<RawValue> {
-    if (this.isClosing) return Promise.reject(new StrongroomError("NODE_STOPPING"));
+    if (this.closedBy !== null) return Promise.reject(this.closedBy);
     const answered = new Promise<RawValue>((resolve, reject) => {
       this.waiting.push({ start, command, resolve, reject });
       this.pump();
@@ -436,12 +437,12 @@ export class LibraryClient implements Client {
    * Rejects later calls. Resolves when every earlier call has been answered or is blocked waiting
    * for an element.
    */
-  async close(): Promise<void> {
+  async close(reason = new StrongroomError("NODE_STOPPING")): Promise<void> {
     const drained = this.enqueue((call) => {
       if (this.idle) call.resolve(null);
       return this.idle;
     });
-    this.isClosing = true;
+    this.closedBy = reason;
     await drained;
     // The messages of the last write are delivered first.
     await systemScheduler.yieldNow();

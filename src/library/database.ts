@@ -50,9 +50,14 @@ export class Database {
 
   /**
    * Returns the same database with the permissions of an ACL user. No password is required.
-   * Commands without permission throw a ReplyError with the code NOPERM.
+   * Commands throw a ReplyError with the code NOPERM if they lack the permission, or if the user
+   * does not exist or is disabled.
+   * @throws TypeError if the name is not a string, or if this handle already belongs to a user.
    */
   as(user: string): Database {
+    if (typeof user !== "string") throw new TypeError("as needs the name of an ACL user");
+    if (this.#user !== null)
+      throw new TypeError("a user's handle cannot act as another user; call as on the database");
     return new Database(this.#session, this.#db, user);
   }
 

@@ -45,8 +45,8 @@ test("repeated failures block the user who has caused them, and nobody else", as
   using _ = poisonAppend(() => throwBug("a value"));
   const disk = boot(new MemoryDisk());
   let db = await open(disk);
-  await db.setUser("ann", "~*", "+@all");
-  await db.setUser("bob", "~*", "+append");
+  await db.setUser("ann", "on", "~*", "+@all");
+  await db.setUser("bob", "on", "~*", "+append");
   const attacks = [
     () => db.as("ann").execute("APPEND", poisonKey, "x"),
     () => db.as("ann").transaction([["APPEND", poisonKey, "x"]]),

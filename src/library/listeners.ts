@@ -79,9 +79,20 @@ function problemOf(options: ListenOptions): string | null {
 }
 
 function socketsOf({ path, port = 0, host = "127.0.0.1", tls }: ListenOptions): Sockets {
-  if (path !== undefined) return { unixSocket: resolve(path) };
+  if (path !== undefined) return { unixSocket: path };
   if (tls === undefined) return { bind: [host], port };
   return { bind: [host], tlsPort: port, certificates: new PortCertificates(tls) };
+}
+
+/** Validates the options, and resolves their paths. @throws CONFIG_INVALID. */
+export function checkedListenOptions(options: ListenOptions): ListenOptions {
+  const problem = problemOf(options);
+  if (problem !== null) throw new StrongroomError("CONFIG_INVALID", problem);
+  const { path, tls } = options;
+  if (path !== undefined) return { ...options, path: resolve(path) };
+  if (tls === undefined) return { ...options };
+  const authority = tls.ca === undefined ? {} : { ca: resolve(tls.ca) };
+  return { ...options, tls: { cert: resolve(tls.cert), key: resolve(tls.key), ...authority } };
 }
 
 export class Listeners {
@@ -95,10 +106,11 @@ export class Listeners {
     this.server = server;
   }
 
-  /** @throws CONFIG_INVALID, NODE_STOPPING, SERVER_LISTEN_FAILED, SERVER_TLS_INVALID. */
+  /**
+   * @param options - A result of `checkedListenOptions`.
+   * @throws CONFIG_INVALID, NODE_STOPPING, SERVER_LISTEN_FAILED, SERVER_TLS_INVALID.
+   */
   async listen(options: ListenOptions): Promise<UnixListener | TcpListener> {
-    const problem = problemOf(options);
-    if (problem !== null) throw new StrongroomError("CONFIG_INVALID", problem);
     if (this.isClosed) throw new StrongroomError("NODE_STOPPING");
     return this.turns.run(async () => {
       if (options.password !== undefined) await this.require(options.password);

@@ -37,7 +37,8 @@ export const executedByServer: readonly string[] = [
   ...["config", "info", "ping", "echo", "time"],
 ];
 
-export const noUser = "NOPERM this user no longer exists";
+const noUser = "NOPERM this user does not exist; create it with setUser";
+const disabledUser = "NOPERM this user is disabled; give it the rule `on` with setUser";
 
 /** User names and rules have one character per byte. */
 export const latin1 = (text: string): string => Buffer.from(text, "utf8").toString("latin1");
@@ -133,11 +134,13 @@ export class EmbeddedServer {
   }
 
   /**
-   * @param name - Null for the application itself. @throws ReplyError if the user does not exist.
+   * @param name - Null for the application itself.
+   * @throws ReplyError if the user does not exist or is disabled.
    */
   userNamed(name: string | null): User {
     const user = name === null ? this.owner : this.engine.users.get(latin1(name));
     if (user === undefined) throw new ReplyError(noUser);
+    if (!user.enabled) throw new ReplyError(disabledUser);
     return user;
   }
 

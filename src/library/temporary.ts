@@ -5,7 +5,7 @@
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import type { OpenKek } from "../crypto/kek/kek-set.ts";
 import { kekBytes, LocalKek } from "../crypto/kek/local.ts";
 import { loadPrimitives } from "../platform/crypto/primitives.ts";
@@ -27,7 +27,7 @@ export class TemporaryPlace {
 
   /** The folder is also removed if the process exits first. */
   constructor() {
-    this.folder = whereUsable(tmpdir(), () => mkdtempSync(join(tmpdir(), "strongroom-")));
+    this.folder = whereUsable(tmpdir(), () => mkdtempSync(resolve(tmpdir(), "strongroom-")));
     this.dataDir = join(this.folder, "data");
     this.stateDir = join(this.folder, "state");
     if (folders.size === 0) process.on("exit", removeAll);

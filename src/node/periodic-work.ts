@@ -33,16 +33,17 @@ export function beginServing(replica: Replica, membership: Membership | null): C
     replica.node.alarm("backup-missing", "the old backup is unchanged; --backup continues it");
   const redisReplicas = new RedisReplicaService(replica);
   replica.attachRedisReplicas(redisReplicas);
-  void prepareScripts(replica);
+  prepareScripts(replica).catch(replica.crashed);
   startKeyMaintenance(replica);
   addSoleGroupJob(replica);
   addPlacementJob(replica);
-  const timer = setInterval(() => {
+  const tick = (): void => {
     membership?.tick();
     replica.maintenance.tick();
     backup?.tick();
     replica.jobs.tick();
-  }, tickMs);
+  };
+  const timer = setInterval(() => replica.guarded(tick), tickMs);
   timer.unref();
   return async () => {
     unwatch();

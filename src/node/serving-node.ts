@@ -155,9 +155,11 @@ export class ServingNode implements StrongroomNode {
       this.rejoining = this.joined.catch(() => {});
     } else if (complete === null) this.serve(group, member?.membership ?? null);
     else
-      void completeLater(group, complete).then((done) => {
-        if (done) this.serve(group, null);
-      });
+      completeLater(group, complete)
+        .then((done) => {
+          if (done) this.serve(group, null);
+        })
+        .catch(group.crashed);
     if (member !== null) {
       member.opening.onGroup = (next) => this.use(next);
       this.joined = this.joined.then(() => this.untilSetUp());
@@ -178,7 +180,7 @@ export class ServingNode implements StrongroomNode {
     const { options, revoked } = this.node;
     if (options.lockWithoutKekMs === undefined) return undefined;
     const lock = new KekLock(() => this.replica.node, options.lockWithoutKekMs, revoked);
-    return setInterval(() => lock.tick(), lockTickMs).unref();
+    return setInterval(() => this.replica.guarded(() => lock.tick()), lockTickMs).unref();
   }
 
   /** Starts serving client and admin requests from this group. */

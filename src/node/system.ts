@@ -65,6 +65,11 @@ export interface NodeDeps {
   readonly shutdown?: () => Promise<void>;
   /** Called when `lockWithoutKekMs` has passed without a KEK. It must close the node. */
   readonly revoked?: (error: StrongroomError) => void;
+  /**
+   * Called after an unexpected error in background work, which has halted the node. It must close
+   * the node. Without it, such an error is left uncaught, and ends the process.
+   */
+  readonly crashed?: (error: StrongroomError) => void;
   /** If false, the node does not check its KEKs periodically. Only tests turn this off. */
   readonly checksKeks?: boolean;
   /** Opens the KEK that a spec describes. */
@@ -133,5 +138,6 @@ export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
     copying: deps.copying ?? (() => {}),
     shutdown: deps.shutdown ?? (() => Promise.resolve()),
     revoked: deps.revoked ?? (() => {}),
+    crashed: deps.crashed ?? null,
   };
 }

@@ -40,8 +40,8 @@ export class ReplicaJobs extends JobRunner {
   /** The jobs that were suspended at the last tick. */
   private suspended: readonly string[] = [];
 
-  constructor(node: JobsNode, state: StateView) {
-    super({ clock: node.clock, alarm: node.alarm, explain });
+  constructor(node: JobsNode, state: StateView, crashed?: (error: unknown) => void) {
+    super({ clock: node.clock, alarm: node.alarm, explain, crashed });
     this.node = node;
     this.state = state;
   }

@@ -174,10 +174,12 @@ export class Maintenance {
     const ms = clockGuard.monotonicMs() - begin;
     node.probe.measured("expire-cycle", ms);
     if (!expiry.busy) return;
-    void node.scheduler.delay(Math.max(pauseMsMin, ms * pauseFactor)).then(() => {
+    const again = (): void => {
       const stopped = !state.isServing || proposer.refusing !== null || !clockGuard.sound;
       if (stopped || this.sharedSpace.isShort) expiry.busy = false;
       else this.expire(Math.max(this.replica.machine.timeMs, clockGuard.nowMs()));
-    });
+    };
+    const pauseMs = Math.max(pauseMsMin, ms * pauseFactor);
+    node.scheduler.delay(pauseMs).then(again).catch(this.replica.crashed);
   }
 }

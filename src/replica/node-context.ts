@@ -96,6 +96,8 @@ export interface NodeSystem {
    * node.
    */
   readonly revoked: (error: StrongroomError) => void;
+  /** See `Replica.crashed`. Null if such an error ends the process. */
+  readonly crashed: ((error: StrongroomError) => void) | null;
 }
 
 export interface NodeContext extends NodeSystem {

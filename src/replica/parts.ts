@@ -38,6 +38,8 @@ export interface ReplicaParts {
   readonly node: NodeContext;
   readonly state: StateView;
   readonly jobs: ReplicaJobs;
+  /** See `Replica.crashed`. */
+  readonly crashed: (error: unknown) => void;
   readonly clusterRole: ClusterRole;
   /** Null without `--backup`, and until the node starts serving. */
   readonly backup: GroupBackup | null;

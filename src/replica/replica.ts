@@ -36,6 +36,7 @@ import { refusalText } from "./api/refusal-text.ts";
 import { StateHolder, type StateView } from "./api/replica-state.ts";
 import { ApplyLoop } from "./apply/apply-loop.ts";
 import { ControlExecutor } from "./apply/control-executor.ts";
+import { haltOf } from "./apply/defect.ts";
 import { EntryGuard } from "./apply/entry-guard.ts";
 import { ApplyHooks } from "./apply-hooks.ts";
 import { addCacheRelease } from "./cache-release.ts";
@@ -134,7 +135,7 @@ export class Replica implements ReplicaParts {
 
   constructor(node: NodeContext, deps: ReplicaDeps) {
     this.node = node;
-    this.jobs = new ReplicaJobs(node, this.state);
+    this.jobs = new ReplicaJobs(node, this.state, this.crashed);
     this.place = deps.place;
     this.control = deps.control;
     this.session = deps.session;
@@ -277,7 +278,7 @@ export class Replica implements ReplicaParts {
       applier: this.applier,
       machine: this.machine,
       flusher: this.flusher,
-      defer: (run) => void setImmediate(run),
+      defer: (run) => void setImmediate(() => this.guarded(run)),
       commitDelay: this.cluster && new CommitDelay(this.node.clock, this.node.scheduler),
       probe: this.node.probe,
       settings: this.node.settings,
@@ -550,6 +551,25 @@ export class Replica implements ReplicaParts {
       return payloadOf(proposal, at, control, macs);
     };
     return this.proposer.control(opens, build, applied);
+  }
+
+  /**
+   * Handles an error that has escaped from background work, after which the state in memory may be
+   * wrong. A server lets it end the process. An embedded node halts, so that it flushes nothing.
+   */
+  readonly crashed = (error: unknown): void => {
+    const { crashed } = this.node;
+    if (crashed === null) throw error;
+    crashed(this.state.isStopping ? haltOf(error, false) : this.applier.halt(error as Error));
+  };
+
+  /** Runs the callback of a timer, whose errors go to `crashed`. */
+  guarded(work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      this.crashed(error);
+    }
   }
 
   /**

@@ -132,7 +132,7 @@ test("pub/sub: the library, clients, scripts and keyspace events share the chann
 
 test("pub/sub and WATCH: the rules of a user apply, also after a change", async () => {
   await using db = await open({ temporary: true });
-  await db.setUser("ann", "~ann:*", "&ann", "+@all", "-config");
+  await db.setUser("ann", "on", "~ann:*", "&ann", "+@all", "-config");
   const ann = db.as("ann");
   const got: string[] = [];
   const refused = [

@@ -152,7 +152,7 @@ test("acl: scripts of the library obey its users", async () => {
   const folder = temporaryFolder();
   const db = await open({ dataDir: join(folder, "data"), encryption: "off" });
   await db.execute("SET", "secret", "value");
-  await db.setUser("ann", "~mine:*", "+@all");
+  await db.setUser("ann", "on", "~mine:*", "+@all");
   const limited = db.as("ann");
   for (const name of ["EVAL", "EVAL_RO"]) {
     const call = [name, "return redis.call('get', 'secret')", "0"] as const;

@@ -2,9 +2,11 @@
  * Opens the audit log, and records the start and the stop of the node.
  * @module
  */
-import { type Audit, codeOf } from "../../audit/event.ts";
+
+import { type Audit, type AuditEvent, codeOf } from "../../audit/event.ts";
 import type { AuditLog } from "../../audit/log.ts";
 import { openAuditLog } from "../../audit/place.ts";
+import type { AuditKeys } from "../../audit/run.ts";
 import { systemScheduler } from "../../platform/process/scheduler.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
 import type { CliContext } from "../context.ts";
@@ -41,8 +43,23 @@ export async function openAudit(
   return log;
 }
 
-export function noteStart(audit: Audit, version: string, { clusterId }: NodeStatus): void {
-  audit.note({ event: "node", what: "start", detail: { version, cluster: clusterId } });
+/**
+ * Lets the node's keys sign the audit log, and records the start. Call before a client or an
+ * operator can send a request.
+ * @param about - The version of `serve`, or the process that embeds the node.
+ */
+export async function noteStart(
+  auditLog: AuditLog | null,
+  node: { auditKeys?(): AuditKeys },
+  { nodeId, clusterId }: NodeStatus,
+  about: Pick<AuditEvent, "who" | "from" | "detail">,
+): Promise<void> {
+  if (auditLog === null) return;
+  auditLog.nodeId = nodeId;
+  if (node.auditKeys !== undefined) auditLog.signWith(node.auditKeys());
+  const detail = { ...about.detail, cluster: clusterId };
+  auditLog.note({ event: "node", what: "start", ...about, detail });
+  await auditLog.confirmRun();
 }
 
 export function noteFailedStart(audit: Audit, version: string, error: unknown): void {

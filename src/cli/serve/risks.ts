@@ -11,13 +11,16 @@ import { isLoopback, parseBind } from "../../base/address.ts";
 import { hasFeature, missingAt } from "../../base/feature-level.ts";
 import type { Disk } from "../../base/ports.ts";
 import { splitSpec } from "../../crypto/kek/spec.ts";
-import type { CertificateExpiry } from "../../platform/net/expiry.ts";
+import { type CertificateExpiry, usedCertificates } from "../../platform/net/expiry.ts";
 import { locateDirectory, type Place } from "../../platform/objects/directory.ts";
+import { maySwapInPlaintext } from "../../platform/process/swap.ts";
 import type { ClusterStatus, NearLimit } from "../../replica/api/api.ts";
 import type { BackupStatus } from "../../replica/api/backup-api.ts";
 import type { ErasureSummary } from "../../replica/api/erasure-api.ts";
 import type { KeyringInfo } from "../../replica/api/key-api.ts";
+import type { AdminBackend } from "../../servers/admin/backend.ts";
 import { erasedInEtcd, type Risk } from "../../servers/admin/doctor/risks.ts";
+import type { RedisServer } from "../../servers/redis/server/server.ts";
 import type { UserDirectory } from "../../state/acl/directory.ts";
 import type { CliContext } from "../context.ts";
 import { isInside } from "../key-file.ts";
@@ -145,6 +148,31 @@ export interface RiskFacts {
     /** The current value of a CONFIG parameter. */
     parameter(name: string): string | null | undefined;
   } | null;
+}
+
+/** @param listening - Null if no client can connect. */
+export function riskFacts(
+  { clock, disk }: Pick<CliContext, "clock" | "disk">,
+  node: Pick<AdminBackend, "metrics" | "keys">,
+  listening: { readonly redis?: RedisServer; overruled?(): readonly string[] } | null,
+): RiskFacts {
+  const redis = listening?.redis ?? null;
+  const { backup, cluster, erasure, featureLevel, oldFormatKeys, nearLimits } =
+    node.metrics().status;
+  return {
+    nowMs: clock.nowMs(),
+    featureLevel,
+    oldFormatKeys,
+    nearLimits,
+    keyring: node.keys.keyring(),
+    maySwapInPlaintext: maySwapInPlaintext(disk),
+    certificates: usedCertificates.list(),
+    backup,
+    erasure,
+    plaintextInEtcd: cluster?.plaintextInEtcd,
+    overruled: listening?.overruled?.(),
+    clients: redis && { users: redis.users, parameter: (name) => redis.settings.get(name) },
+  };
 }
 
 function keyRisks({ keyring, nowMs }: RiskFacts): Found {

@@ -11,12 +11,10 @@ import type { AuditLog } from "../../audit/log.ts";
 import type { AuditKeys } from "../../audit/run.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { withTimeout } from "../../base/timeout.ts";
-import { closeToGroup } from "../../platform/disk/group-volume.ts";
+import { restoreModes } from "../../platform/disk/group-volume.ts";
 import { pathError } from "../../platform/disk/path-errors.ts";
-import { usedCertificates } from "../../platform/net/expiry.ts";
 import { memoryBytes } from "../../platform/process/memory.ts";
 import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
-import { maySwapInPlaintext } from "../../platform/process/swap.ts";
 import { holdsData } from "../../replica/api/data-directory.ts";
 import type { QueueOperations } from "../../replica/api/queue-api.ts";
 import type { CommandMetrics } from "../../replica/metrics.ts";
@@ -33,7 +31,7 @@ import { banner, newKeyAdvice, waitingLines } from "./banner.ts";
 import { type Logger, loggableFields } from "./logger.ts";
 import { StartProgress } from "./progress.ts";
 import { Reload, type Reloadable, settingsNeedingRestart, withEarlierSecrets } from "./reload.ts";
-import { placementRisks, type RiskFacts, risksOf } from "./risks.ts";
+import { placementRisks, riskFacts, risksOf } from "./risks.ts";
 import type { StopReason, StopRequest } from "./stop.ts";
 
 /** The methods of a node that `serve` uses. */
@@ -140,16 +138,6 @@ function logSerious(risks: readonly Risk[], logger: Logger): number {
   return serious.length;
 }
 
-function restoreModes(settings: Settings, logger: Logger): void {
-  for (const directory of [settings["state-dir"], settings["data-dir"]])
-    try {
-      if (closeToGroup(directory))
-        logger.warn({ directory }, "removed group access, which fsGroup may have added");
-    } catch {
-      // Startup reports an unusable directory later.
-    }
-}
-
 const unchanged = (): void => {};
 
 type Close = () => void | Promise<void>;
@@ -216,11 +204,7 @@ async function start<Node extends ServedNode>(
   if (!status.encryption)
     logger.warn("encryption is not fully enabled: some or all data is written as plaintext");
   if (created) logger.info({ dataDir }, "created a new, empty database");
-  if (auditLog !== null) auditLog.nodeId = status.nodeId;
-  if (node.auditKeys !== undefined) auditLog?.signWith(node.auditKeys());
-  // Record the start before a client or an operator can send a request.
-  noteStart(audit, request.version, status);
-  await auditLog?.confirmRun();
+  await noteStart(auditLog, node, status, { detail: { version: request.version } });
   let listening: Listening | null = null;
   const commands = () => listening?.measures?.() ?? null;
   const listens = () => listening !== null;
@@ -261,30 +245,6 @@ async function start<Node extends ServedNode>(
   const { version } = request;
   const now = { status: await node.status(), seriousRisks: logSerious(risks(), logger) };
   return banner({ context, version, settings, dataDir, port: opened.port, created, ...now });
-}
-
-function riskFacts(
-  { clock, disk }: CliContext,
-  node: ServedNode,
-  listening: Listening | null,
-): RiskFacts {
-  const redis = listening?.redis ?? null;
-  const { backup, cluster, erasure, featureLevel, oldFormatKeys, nearLimits } =
-    node.metrics().status;
-  return {
-    nowMs: clock.nowMs(),
-    featureLevel,
-    oldFormatKeys,
-    nearLimits,
-    keyring: node.keys.keyring(),
-    maySwapInPlaintext: maySwapInPlaintext(disk),
-    certificates: usedCertificates.list(),
-    backup,
-    erasure,
-    plaintextInEtcd: cluster?.plaintextInEtcd,
-    overruled: listening?.overruled?.(),
-    clients: redis && { users: redis.users, parameter: (name) => redis.settings.get(name) },
-  };
 }
 
 /**
@@ -357,7 +317,11 @@ export async function serve<Node extends ServedNode>(
 ): Promise<number> {
   checkSettings(request.settings);
   checkMemory(request.settings, memoryBytes(context.disk));
-  restoreModes(request.settings, logger);
+  for (const directory of restoreModes([
+    request.settings["state-dir"],
+    request.settings["data-dir"],
+  ]))
+    logger.warn({ directory }, "removed group access, which fsGroup may have added");
   const settings = withKek(context, request);
   for (const warning of warningsOf(settings)) logger.warn(warning);
   const auditLog = await openAudit(context, settings, logger);

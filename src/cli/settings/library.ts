@@ -13,6 +13,7 @@ import { storedNames } from "../../servers/redis/config/startup-options.ts";
 import { type GivenOptions, settingOptionsOf } from "../../settings/options.ts";
 import { camelCase, type Setting } from "../../settings/spec.ts";
 import { type SettingName, settingsWith, settingTable } from "../../settings/table.ts";
+import { resolveSettings, type Settings } from "./resolve.ts";
 
 const known = new Map<string, Setting>([
   ...settingsWith("library").map((name) => [camelCase(name), settingTable[name]] as const),
@@ -42,6 +43,13 @@ export function parametersOf(options: object): Map<string, string> {
     if (value !== undefined && storedNames.includes(name)) parameters.set(name, String(value));
   }
   return parameters;
+}
+
+/** The options of `open` as settings of `serve`, with the defaults for all others. */
+export function settingsOfOptions(options: object): Settings {
+  const { settings } = resolveSettings({ flags: {}, environment: {} });
+  const given = settingsWith("library").map((name) => [name, givenIn(options, name)]);
+  return { ...settings, ...Object.fromEntries(given.filter(([, value]) => value !== undefined)) };
 }
 
 function msOf(value: string | number): number {

@@ -38,3 +38,15 @@ function closeContents(directory: string, uid: number): void {
     if (found.isDirectory()) closeContents(path, uid);
   }
 }
+
+/** Calls `closeToGroup` before a node opens its directories. @returns those that it has changed. */
+export function restoreModes(directories: readonly string[]): string[] {
+  return directories.filter((directory) => {
+    try {
+      return closeToGroup(directory);
+    } catch {
+      // Startup reports an unusable directory later.
+      return false;
+    }
+  });
+}
