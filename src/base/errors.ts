@@ -95,13 +95,18 @@ export class StrongroomError extends Error {
     return errorTable[this.code].retryable;
   }
 
+  /** What the user should do. */
+  get todo(): string {
+    return this.#todo ?? errorTable[this.code].todo;
+  }
+
   /** The text for users: `[CODE] what is wrong (detail); what is safe; what to do`. */
   explain(): string {
     const row = errorTable[this.code];
     // An error from another node has that node's id in front of its text.
     const detail = this.detail.replace(`: ${row.what}`, "");
     const what = detail === row.what ? row.what : `${row.what} (${detail})`;
-    return `[${this.code}] ${what}; ${row.kept}; ${this.#todo ?? row.todo}`;
+    return `[${this.code}] ${what}; ${row.kept}; ${this.todo}`;
   }
 }
 

@@ -145,7 +145,7 @@ export const machineErrors = {
     todo:
       "once that machine prints a token, move this one's data directory aside, and run " +
       "`strongroom cluster join TOKEN --announce HOST`; if it still waits for this one, repeat " +
-      "the command here",
+      "the command here; if the recovery fails there, keep this data, and follow that error",
   },
   RECOVERY_STILL_WRITING: {
     retryable: false,

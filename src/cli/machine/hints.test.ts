@@ -4,6 +4,7 @@ import { type ErrorCode, StrongroomError } from "../../base/errors.ts";
 import { decodeError, encodeError } from "../../servers/peers/errors.ts";
 import { recoverCommand, withCommands } from "./hints.ts";
 import type { Host } from "./host.ts";
+import { fallbackOf } from "./recover.ts";
 
 function machine(request: object, file: object = {}): Host {
   const members = { address: "c:1", voters: ["a:1", "c:1"], learners: ["b:1"] };
@@ -74,3 +75,21 @@ test("hints: an interrupted recovery is repeated only on the survivor that it ha
   const host = machine({ options: { lost: "a,b,d" } }, file);
   expect(commandsIn("RECOVERY_NOT_LOST", host)).toContain("cluster recover --lost a,b,d --yes");
 });
+
+test.for(["member", "salvage"])(
+  "hints: a failed recovery names the other survivor (%s)",
+  (state) => {
+    const file = { state, voters: ["a:1", "b:1", "c:1", "d:1", "e:1"], learners: [] };
+    const explained = (code: ErrorCode, lost: string): string => {
+      const host = machine({ options: { lost } }, file);
+      host.fallback = fallbackOf(host.file, lost);
+      return (withCommands(host, new StrongroomError(code)) as StrongroomError).explain();
+    };
+    for (const code of ["RECOVERY_LATER_ENTRIES", "RECOVERY_NO_DATA", "STORE_FOREIGN"] as const) {
+      expect(explained(code, "a,b,d")).toMatch(/on e:1, .* --lost a:1,b:1,d:1,c:1; otherwise, \w/);
+      expect(explained(code, "a,b,d,e")).not.toContain("has also survived");
+    }
+    for (const code of ["RECOVERY_OTHER_SURVIVOR", "RECOVERY_STILL_WRITING"] as const)
+      expect(explained(code, "a,b,d")).not.toContain("has also survived");
+  },
+);

@@ -15,7 +15,7 @@ import { commandLine } from "../command-line.ts";
 import { givenFlags } from "../flags.ts";
 import type { Host } from "./host.ts";
 
-type Machine = Pick<Host, "request" | "file" | "own" | "etcdDir">;
+type Machine = Pick<Host, "request" | "file" | "own" | "etcdDir" | "fallback">;
 
 /** Up to three machines cannot lose their majority and still have two survivors that vote. */
 const mayHaveSurvivors = ({ file }: Machine): boolean => othersIn(file).length >= votersMin;
@@ -50,7 +50,9 @@ const rejoinCommand = (machine: Machine): string =>
   setupCommand(machine, "join", "TOKEN", "--replace", machine.file.address);
 
 const discardEntries = (machine: Machine): string =>
-  (mayHaveSurvivors(machine) ? "if another machine has survived, recover on that one; " : "") +
+  (mayHaveSurvivors(machine) && !machine.fallback
+    ? "if another machine has survived, recover on that one; "
+    : "") +
   "to continue with the node's data, and discard the rest, run " +
   recoverCommand(machine, "--from", machine.file.nodes[machine.file.address] ?? "NODE");
 
@@ -108,9 +110,23 @@ const advice: Partial<Record<ErrorCode, (machine: Machine, facts: ErrorFacts) =>
     rejoinCommand(machine),
 };
 
+/** These say that the cluster runs elsewhere, so a recovery on another survivor would split it. */
+const ofOtherCluster = /^(RECOVERY_(OTHER_SURVIVOR|STILL_WRITING)|MACHINE_SUPERSEDED)$/;
+
+/** The comparison of the survivors sees only their positions, so it may choose unusable data. */
+function otherSurvivor({ fallback }: Machine, code: ErrorCode): string {
+  if (!fallback || ofOtherCluster.test(code)) return "";
+  return (
+    "if this machine's data is unusable or incomplete, leave it stopped, and run the command on " +
+    `${fallback.survivors.join(" and ")}, which has also survived, with --lost ${fallback.lost}; ` +
+    "otherwise, "
+  );
+}
+
 /** Replaces the general advice of an error with the commands for this machine. */
 export function withCommands(machine: Machine, error: unknown): unknown {
   if (!isStrongroomError(error)) return error;
-  const todo = advice[error.code]?.(machine, error.facts);
-  return todo ? new StrongroomError(error.code, error.detail, { cause: error, todo }) : error;
+  const { code, detail, facts } = error;
+  const todo = otherSurvivor(machine, code) + (advice[code]?.(machine, facts) ?? error.todo);
+  return todo === error.todo ? error : new StrongroomError(code, detail, { cause: error, todo });
 }

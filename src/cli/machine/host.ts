@@ -56,6 +56,11 @@ export class Host {
   private readonly stopping = new AbortController();
   /** Aborted with NODE_STOPPING. */
   readonly signal: AbortSignal = this.stopping.signal;
+  /**
+   * While `cluster recover --lost` works on this machine's data: the other survivors, and the value
+   * of `--lost` with which they could recover without this machine.
+   */
+  fallback: { readonly survivors: readonly string[]; readonly lost: string } | null = null;
   private opened: { file: MemberFile; secret: Buffer } | null = null;
   private lock: FileLock | null = null;
   private ports: HeldPort[] = [];

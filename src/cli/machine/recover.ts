@@ -42,13 +42,25 @@ async function requireGone({ secret, context }: Host, address: string): Promise<
     throw new StrongroomError("RECOVERY_NOT_LOST", `${ports[open]} responds`);
 }
 
-/** @returns the other survivors to compare with. @throws MACHINE_UNKNOWN, RECOVERY_NOT_LOST. */
-export async function requireLost(host: Host, lost: string): Promise<string[]> {
-  const { file, own } = host;
+/** The other machines that `--lost` does not name. @throws MACHINE_UNKNOWN. */
+function omittedFrom(file: MemberFile, lost: string): string[] {
   const others = othersIn(file).map((one) => ({ address: one, nodeId: file.nodes[one] ?? "" }));
   const names = lost === "none" ? [] : lost.split(",");
   const named = names.map((name) => findMachine(others, name) ?? unknownMachine(name, others));
-  const omitted = others.filter((one) => !named.includes(one)).map(({ address }) => address);
+  return others.filter((one) => !named.includes(one)).map(({ address }) => address);
+}
+
+/** See `Host.fallback`. */
+export function fallbackOf(file: MemberFile, lost: string): Host["fallback"] {
+  const survivors = isRepeated(file, lost) ? [] : omittedFrom(file, lost);
+  const gone = [...othersIn(file), file.address].filter((one) => !survivors.includes(one));
+  return survivors.length === 0 ? null : { survivors, lost: gone.join() };
+}
+
+/** @returns the other survivors to compare with. @throws MACHINE_UNKNOWN, RECOVERY_NOT_LOST. */
+export async function requireLost(host: Host, lost: string): Promise<string[]> {
+  const { file, own } = host;
+  const omitted = omittedFrom(file, lost);
   const votes = [file.address, ...omitted].filter((one) => file.voters.includes(one)).length;
   if (omitted.length > 0 && votes >= majorityOf(file.voters.length))
     throw new StrongroomError("RECOVERY_NOT_LOST", `--lost does not name ${omitted.join(", ")}`);
@@ -140,6 +152,7 @@ export async function recoverMachine(
   await host.holdPorts();
   await host.requireOwnAddress();
   await host.open();
+  host.fallback = fallbackOf(host.file, lost);
   if (survivors.length > 0) {
     await requireBestSurvivor(host, survivors, parts);
     await requireCurrentData(host, parts);
@@ -166,6 +179,7 @@ export async function recoverMachine(
   if (host.file.state !== "renew") return;
   host.say("starting a new etcd, with a new certificate authority");
   await recoverLog(host, program, hasWaited);
+  host.fallback = null;
   // Nothing has stopped machines that returned in the meantime, because the recovery could fail.
   if (host.file.lost !== "none") await requireSilentBackup(host);
   host.update({ state: "member" });
