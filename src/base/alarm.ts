@@ -53,7 +53,7 @@ const rows = {
     area: "backup",
     endedBy: "cause",
     message: "the backup is not making progress; writes continue, and the node will retry",
-    remedy: "repair the destination; `strongroom status` shows the error",
+    remedy: "`strongroom status` shows the error; repair the destination, or the KEK that it names",
   },
   "backup-gap": {
     severity: "warning",

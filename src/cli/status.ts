@@ -27,6 +27,7 @@ function backupFacts(backup: BackupStatus): string[][] {
   const progress = {
     starting: "NOT READY: it has no base backup yet, or the node could not read it",
     current: `${restores}; ${behind}`,
+    degraded: `DEGRADED: ${restores}, but not with every KEK; for the others, it is ${behind}`,
     gap: `GAP: ${restores}; later writes only after the next base backup`,
   }[state];
   return [

@@ -14,6 +14,7 @@ import { type Part, sealedPartBytes } from "../../formats/backup/part.ts";
 import type { ManifestSegment } from "../../storage/store/segments/format/manifest.ts";
 import type { Chain } from "./chain.ts";
 import { Scope } from "./context.ts";
+import type { KeyCoverage } from "./key-coverage.ts";
 import { type LinkedState, Links } from "./links.ts";
 import { Parts } from "./parts.ts";
 import { keptFrom } from "./retention.ts";
@@ -25,8 +26,9 @@ const partBytes = 4 << 20;
 const yieldMsMax = 1000;
 
 interface BasePlan {
-  /** If false, the current writer epoch continues when no KEK responds. */
+  /** If false, the current writer epoch may continue while a KEK does not respond. */
   readonly needsWriterEpoch: boolean;
+  readonly coverage: KeyCoverage;
   readonly keepMs: () => Promise<number>;
   /**
    * The time before which an operator wants everything pruned, or null if there is no such request.
@@ -78,7 +80,9 @@ export class BaseAttempt {
     const { scope, chain, links } = this;
     await this.forgetMissing();
     this.refuseCorrupted();
-    const writerEpoch = await scope.abortable(chain.turns.run(() => this.beginWriterEpoch()));
+    const writerEpoch = (await scope.abortable(this.keepsKey()))
+      ? chain.writerEpoch.number
+      : await scope.abortable(chain.turns.run(() => this.beginWriterEpoch()));
     let state: LinkedState;
     try {
       this.hasLinks = true;
@@ -96,6 +100,14 @@ export class BaseAttempt {
     return chain.turns.run(() => this.append(state, writerEpoch, keepMs));
   }
 
+  /** The KEKs are tested outside the chain's turn, so that no entry waits for them. */
+  private async keepsKey(): Promise<boolean> {
+    const { chain, plan } = this;
+    // Nothing can be restored until such a base backup is complete, so it must not wait.
+    if (plan.needsWriterEpoch || chain.isSkip) return false;
+    return plan.coverage.postpone();
+  }
+
   private async beginWriterEpoch(): Promise<number> {
     const { chain, plan, scope } = this;
     scope.signal.throwIfAborted();
@@ -105,6 +117,7 @@ export class BaseAttempt {
       await chain.newWriterEpoch(plan.needsWriterEpoch ? "needed" : "optional");
     } catch (error) {
       if (plan.needsWriterEpoch || chain.scope.signal.aborted) throw error;
+      plan.coverage.noteKept();
     }
     return chain.writerEpoch.number;
   }

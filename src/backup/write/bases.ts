@@ -9,6 +9,7 @@ import { BaseAttempt } from "./base.ts";
 import type { Chain } from "./chain.ts";
 import type { BackupContext, Scope } from "./context.ts";
 import { groupKeepMs } from "./group-retention.ts";
+import type { KeyCoverage } from "./key-coverage.ts";
 import { holdsRetiredWrappedKeys } from "./links.ts";
 import type { LogRetention } from "./log-retention.ts";
 import { OtherGroups } from "./other-groups.ts";
@@ -39,6 +40,7 @@ export class Bases {
   readonly others: OtherGroups;
   private readonly context: BackupContext;
   private readonly logRetention: LogRetention;
+  private readonly coverage: KeyCoverage;
   private readonly settings: Pick<GroupBackup, "keepMs" | "erasures">;
   private readonly free: Buffer[] = [];
   private readonly requests = new Set<Request>();
@@ -48,9 +50,15 @@ export class Bases {
   /** The number of client writes, and a time that is not earlier than the last one. */
   private writes = { count: -1, timeMs: 0 };
 
-  constructor(context: BackupContext, logRetention: LogRetention, settings: Bases["settings"]) {
+  constructor(
+    context: BackupContext,
+    logRetention: LogRetention,
+    coverage: KeyCoverage,
+    settings: Bases["settings"],
+  ) {
     this.context = context;
     this.logRetention = logRetention;
+    this.coverage = coverage;
     this.settings = settings;
     this.others = new OtherGroups(context.replica.node);
   }
@@ -171,6 +179,7 @@ export class Bases {
     };
     const attempt = new BaseAttempt(chain, shipper, {
       needsWriterEpoch: requests.length > 0,
+      coverage: this.coverage,
       keepMs: () => groupKeepMs(this.context.replica.node, settings.keepMs),
       pruneBeforeMs: beforeMs,
       lastWriteMs: () => this.lastWriteMs(),

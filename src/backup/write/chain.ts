@@ -60,8 +60,8 @@ export class Chain {
   readonly timeline: Timeline;
   /** Serializes all changes to the timeline. */
   readonly turns = new TurnQueue();
-  /** Called if a writer epoch's key has not been wrapped by every KEK. */
-  onMissingWrap: () => void = () => {};
+  /** Called when a writer epoch has started, with the ids of the KEKs that have wrapped its key. */
+  onNewKey: (kekIds: readonly string[]) => void = () => {};
   /** True from a writer epoch that skips entries until the next writer epoch or base. */
   isSkip = false;
   private own: OwnWriterEpoch | null = null;
@@ -150,7 +150,7 @@ export class Chain {
     const key = replica.node.random.secret(keyBytes, "backup-key");
     const keys: DataKey[] = [];
     try {
-      const { made: wrappedKeys, isComplete } = await this.wrappedKeys(number, key, mode);
+      const wrappedKeys = await this.wrappedKeys(number, key, mode);
       const upload = ({ name, bytes }: (typeof wrappedKeys)[0]) =>
         scope.upload(scope.context.jobs.entries, name, bytes);
       const write = async (): Promise<void> => {
@@ -173,7 +173,7 @@ export class Chain {
       this.close();
       this.own = { number, key, keyIds: new Set(keys.map(({ keyId }) => keyId)) };
       this.isSkip = mode === "skip";
-      if (!isComplete) this.onMissingWrap();
+      this.onNewKey(wrappedKeys.map(({ kekId }) => kekId));
     } finally {
       for (const { raw } of keys) raw.fill(0);
       if (this.own?.key !== key) key.fill(0);
@@ -213,14 +213,14 @@ export class Chain {
     const { scope, timeline } = this;
     const { node, control } = scope.context.replica;
     const keks = keksOfKeyring(control, node.kekSet.keks);
-    const made: Awaited<ReturnType<typeof wrapKey>>[] = [];
+    const made: { kekId: string; name: string; bytes: Buffer }[] = [];
     const errors: Error[] = [];
     for (const kek of keks) {
       // A slow KEK may still be using its copy after the writer epoch has ended.
       const copy = Buffer.alloc(keyBytes, key);
       void wrapKey({ ...timeline.place, writerEpoch }, copy, kek, node.random)
         .then(
-          (wrap) => made.push(wrap),
+          (wrap) => made.push({ ...wrap, kekId: kek.id }),
           (error: Error) => errors.push(error),
         )
         .then(() => {
@@ -235,7 +235,7 @@ export class Chain {
     if (made.length + errors.length === 0) this.kekTimeouts++;
     const none = keks.length === 0 ? "KEK_NOT_CONFIGURED" : "KEK_UNAVAILABLE";
     if (made.length === 0) throw errors[0] ?? new StrongroomError(none, "for a backup key");
-    return { made: [...made], isComplete: made.length === keks.length };
+    return [...made];
   }
 
   /** Zeroes the backup key. */

@@ -21,7 +21,7 @@ const uploadBackoff = exponentialBackoff(50, 1000);
 const diskFullRetryMs = 50;
 
 /** See `jobs.ts`. `lag` only fails while the backup lags, and does no work. */
-export type BackupJobs = Readonly<Record<"entries" | "base" | "lag" | "maintenance", Job>>;
+export type BackupJobs = Readonly<Record<"entries" | "base" | "lag" | "keks" | "maintenance", Job>>;
 
 /** The error of the first of these jobs that has been failing for `ms`; null if there is none. */
 export function firstError(jobs: readonly Job[], ms = 0): Error | null {

@@ -17,6 +17,7 @@ const lagMsMax = 4000;
 const attemptBackoff = exponentialBackoff(100, 2000);
 /** Every attempt to take a base leaves a writer epoch behind, so the delay grows to minutes. */
 const baseBackoff = exponentialBackoff(1000, 300_000);
+const kekBackoff = exponentialBackoff(1000, 10_000);
 const maintenanceBackoff = exponentialBackoff(500, 300_000);
 
 /** @param leader - Returns the backup of the current leadership; null on any other node. */
@@ -45,6 +46,17 @@ export function addBackupJobs(
     { ...reporting, backoff: 0, isDue: () => (leader()?.logRetention.lagMs ?? 0) > lagMsMax },
     () => Promise.reject(new StrongroomError("BACKUP_BEHIND")),
   );
+  // A KEK's provider has already repeated its requests, so there is no grace period.
+  const keks = runner.add(
+    "backup-keks",
+    timeline,
+    {
+      alarm: reporting.alarm,
+      backoff: kekBackoff,
+      isDue: () => leader()?.coverage.problem != null,
+    },
+    async () => leader()?.healKeys(),
+  );
   const isDue = () => leader()?.known?.maintenance.isDue === true;
   const maintenance = runner.add(
     "backup-maintenance",
@@ -58,5 +70,5 @@ export function addBackupJobs(
     { isDue: () => leader()?.bases.others.isDue === true },
     async () => leader()?.bases.others.ask(),
   );
-  return { entries, base, lag, maintenance };
+  return { entries, base, lag, keks, maintenance };
 }

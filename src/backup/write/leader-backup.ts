@@ -21,6 +21,7 @@ import { Bases } from "./bases.ts";
 import { Chain, noteInRow } from "./chain.ts";
 import { type BackupContext, firstError, Scope } from "./context.ts";
 import { giveWayTo } from "./fence.ts";
+import { KeyCoverage } from "./key-coverage.ts";
 import { LogRetention } from "./log-retention.ts";
 import { Maintenance } from "./maintenance.ts";
 import { requireMajorityForMove } from "./placement.ts";
@@ -50,6 +51,7 @@ export class LeaderBackup {
   readonly scope: Scope;
   readonly logRetention: LogRetention;
   readonly bases: Bases;
+  readonly coverage: KeyCoverage;
   /** Null until the head is known. */
   known: {
     readonly timeline: Timeline;
@@ -65,7 +67,8 @@ export class LeaderBackup {
     this.scope = new Scope(context);
     this.beganMs = this.scope.monotonicMs;
     this.logRetention = new LogRetention(context.replica, context.capture);
-    this.bases = new Bases(context, this.logRetention, settings);
+    this.coverage = new KeyCoverage(this.scope, settings.keepMs);
+    this.bases = new Bases(context, this.logRetention, this.coverage, settings);
   }
 
   /** One run of the job `backup-entries`. It never returns, and throws the reason why it ended. */
@@ -86,6 +89,11 @@ export class LeaderBackup {
     await this.bases.run(this.upload.chain, this.upload.shipper, () => this.note("base"));
   }
 
+  /** One run of the job `backup-keks`. */
+  async healKeys(): Promise<void> {
+    if (this.known !== null) await this.coverage.heal(this.known.maintenance);
+  }
+
   private async attemptUpload(scope: Scope): Promise<void> {
     const { replica, objects, destination, jobs } = this.context;
     const { node } = replica;
@@ -102,7 +110,9 @@ export class LeaderBackup {
     }
     const chain = new Chain(scope, timeline);
     const shipper = new Shipper(chain, this.logRetention);
-    chain.onMissingWrap = () => this.known?.maintenance.checkWrappedKeys();
+    chain.onNewKey = (kekIds) => {
+      if (!this.coverage.useKey(kekIds)) this.known?.maintenance.checkWrappedKeys();
+    };
     shipper.onGap = () => this.bases.restart();
     try {
       if (timeline.progress === null) await shipper.skip();

@@ -111,6 +111,14 @@ export class Maintenance {
     }
   }
 
+  /** Makes every backup key readable with these KEKs, even if others or deletions are failing. */
+  addWrappedKeys(keks: readonly Kek[]): Promise<void> {
+    const { scope, timeline } = this;
+    const { random } = scope.context.replica.node;
+    const change = { keks, isRemoved: () => false, verifies: false };
+    return this.keyTurns.run(() => changeWrappedKeys(scope.reader, random, timeline.place, change));
+  }
+
   /** `GroupBackup.prepareRemoval`. */
   prepareRemoval(kekId: string, keks: readonly Kek[]): Promise<void> {
     const { scope, timeline } = this;

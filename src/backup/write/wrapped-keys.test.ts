@@ -19,6 +19,7 @@ import {
   kekNamed,
   movableClock,
   openWithBackup,
+  statusOf,
 } from "./testing/rig.ts";
 import { wrapKey } from "./wrapped-keys.ts";
 
@@ -148,7 +149,8 @@ test("backup: a key service that hangs delays startup once, and prevents no chec
   const required = { ...options, backupRequired: true };
   const again = await openWithBackup(disk, destination, required, withHangingService());
   await again.run("SET", "late", "1");
-  await caughtUp(again);
+  await until(() => statusOf(again).shippedIndex === again.node.status().appliedIndex);
+  expect(statusOf(again).state).toBe("degraded");
   expect(Date.now() - startMs).toBeLessThan(30_000);
 });
 

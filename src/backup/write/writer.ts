@@ -7,7 +7,7 @@
  * - While the replica serves: `BackupWriter`, its `BackupContext`, the jobs in `jobs.ts`, and
  *   `Capture`, which copies each entry as it is appended.
  * - One leadership: `LeaderBackup`, with `LogRetention`, which keeps entries in the log until they
- *   are uploaded, and `Bases`, which decides when a base backup is due.
+ *   are uploaded, `Bases`, which decides when a base backup is due, and `KeyCoverage`.
  * - One timeline: `Timeline`, the known head, and `Maintenance`, which prunes old objects and
  *   rewraps backup keys. Both survive an outage of the destination.
  * - One upload attempt: `Chain`, which starts writer epochs and appends records, and `Shipper`,
@@ -15,9 +15,10 @@
  * - One base backup: `BaseAttempt`, with `Links` to the store's segments. Each lifetime after the
  *   first has a `Scope`. Aborting it also aborts the work within it.
  *
- * The status reports one of four states. A node that is not the leader is on `standby`. The leader
+ * The status reports one of five states. A node that is not the leader is on `standby`. The leader
  * is `starting` until it knows a base backup of its timeline, and then `current`. It has a `gap`
- * while entries are missing, until the next base backup makes the timeline restorable again.
+ * while entries are missing, until the next base backup makes the timeline restorable again. It is
+ * `degraded` while one of the database's KEKs cannot open the newest records.
  *
  * Invariants:
  * - Client writes never wait for the backup. If space runs low, the backup gets a gap instead.
@@ -300,11 +301,11 @@ export class BackupWriter implements GroupBackup {
     // A member reports on its closed replica until it has opened the next one.
     const needsClosedStore = replica.state.isStopping && replica.databases.backup.knownSize === 0;
     const row = replica.machine.midEntry || needsClosedStore ? "none" : readTimelineRow(replica);
-    const state = base === null ? "starting" : timeline?.needsBase ? "gap" : "current";
+    const state = stateOf(leaderBackup);
     const newestMs = base === null ? 0 : (progress?.gapFrom?.timeMs ?? progress?.timeMs ?? 0);
     return {
       destination: objects.url,
-      state: leaderBackup === null ? "standby" : state,
+      state,
       timeline: typeof row === "string" ? "" : row.timeline,
       head: timeline?.head ?? "",
       shippedIndex: progress?.lastIndex ?? 0,
@@ -344,7 +345,12 @@ export class BackupWriter implements GroupBackup {
 
   /** The reported error, for the status. The message of a bug may quote user data. */
   private get problem(): string {
-    const error = Object.values(this.context.jobs).find((job) => job.reported)?.reported?.error;
+    const { entries, base, lag, keks, maintenance } = this.context.jobs;
+    const reported = (...jobs: Job[]) => jobs.find((job) => job.reported)?.reported?.error;
+    const coverage = this.leaderBackup?.coverage;
+    // The job may need many seconds to find that a KEK hangs.
+    const ofKeks = keks.reported !== null || coverage?.lagMs != null ? coverage?.problem : null;
+    const error = reported(entries, base, lag) ?? ofKeks ?? reported(maintenance);
     if (error === undefined) return this.sharing.problem || this.planCheck.problem;
     if (isStrongroomError(error)) return error.explain();
     return new StrongroomError("BACKUP_BEHIND", "see the node's log for the cause").explain();
@@ -482,12 +488,21 @@ export class BackupWriter implements GroupBackup {
   }
 }
 
+function stateOf(leaderBackup: LeaderBackup | null): BackupStatus["state"] {
+  if (leaderBackup === null) return "standby";
+  const timeline = leaderBackup.known?.timeline;
+  if (timeline?.base == null) return "starting";
+  if (timeline.needsBase) return "gap";
+  return leaderBackup.coverage.lagMs === null ? "current" : "degraded";
+}
+
 /** During a gap, and before the first base backup, even the uploaded entries cannot be restored. */
 function lagOf(
-  { scope, logRetention, beganMs }: LeaderBackup,
+  { scope, logRetention, coverage, beganMs }: LeaderBackup,
   state: BackupStatus["state"],
   newestMs: number,
 ) {
   if (state === "starting") return scope.monotonicMs - beganMs;
-  return state === "gap" ? Math.max(0, scope.timeMs - newestMs) : logRetention.lagMs;
+  if (state === "gap") return Math.max(0, scope.timeMs - newestMs);
+  return Math.max(logRetention.lagMs, coverage.lagMs ?? 0);
 }

@@ -104,6 +104,23 @@ export const backupErrors = {
     kept: "writes continue, and the log retains entries up to the --backup-hold limit",
     todo: "check the throughput of the destination and the network",
   },
+  BACKUP_KEY_POSTPONED: {
+    retryable: true,
+    what: "the backup keeps its current key and is not pruned, because a KEK does not work",
+    kept: "writes are still uploaded, and that KEK will be able to open them",
+    todo:
+      "repair the KEK, or remove it with `strongroom keys rewrap --remove KEK-ID`; a restart, a " +
+      "failover, an erasure or the end of --backup-keep starts a key without it",
+  },
+  BACKUP_KEY_DEGRADED: {
+    retryable: true,
+    what: "a KEK cannot open the newest part of the backup, so a site with only that KEK lacks it",
+    kept: "writes are still uploaded, and the other KEKs open them",
+    todo:
+      "repair or configure the KEK, and the node completes the backup; if a rotation has " +
+      "excluded it, run `strongroom keys rewrap --add SPEC`; if it is gone, run " +
+      "`strongroom keys rewrap --remove KEK-ID`",
+  },
   BACKUP_HOLD_ENDED: {
     retryable: true,
     what: "the log no longer retains the entries that have not been backed up",

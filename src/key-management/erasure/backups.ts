@@ -4,7 +4,7 @@
  * wait until all older data has left the destination, including data in other timelines.
  * @module
  */
-import { parseError, StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError, parseError, StrongroomError } from "../../base/errors.ts";
 import type { GroupBackup } from "../../replica/api/backup-api.ts";
 import type {
   CycleRow,
@@ -57,9 +57,14 @@ export function requireUploads(replica: ErasureReplica): void {
 /** Null unless the backup's uploads are failing. */
 export function uploadProblem({ backup }: ErasureReplica): string | null {
   const problem = backup?.status().problem ?? "";
-  // Denied deletions do not affect the uploads. They only delay the certificate.
-  const isDenied = parseError(problem)?.code === "DESTINATION_DELETE_DENIED";
-  return problem === "" || isDenied ? null : problem;
+  // These do not affect the uploads. At most, they delay the certificate.
+  const isHarmless = isStrongroomError(
+    parseError(problem),
+    "DESTINATION_DELETE_DENIED",
+    "BACKUP_KEY_POSTPONED",
+    "BACKUP_KEY_DEGRADED",
+  );
+  return problem === "" || isHarmless ? null : problem;
 }
 
 /**
@@ -138,7 +143,8 @@ export class OldBackups {
   private async examine(backup: GroupBackup, keyIds: readonly number[]) {
     this.replica.state.requireLeader();
     const { timeline: own, state, problem } = backup.status();
-    if (state !== "current") throw blocked(`the backup has no current base: ${problem || state}`);
+    if (state !== "current" && state !== "degraded")
+      throw blocked(`the backup has no current base: ${problem || state}`);
     const found = await backup.leftovers(keyIds);
     const other = found.writerEpochs.find(({ timeline }) => timeline !== own);
     if (other === undefined) return found;

@@ -15,16 +15,20 @@ export interface BackupStatus {
   readonly destination: string;
   /**
    * `standby`: another node is the leader. `starting`: the timeline has no base yet, or its head is
-   * not known. `gap`: entries are missing, and the base after them is not complete.
+   * not known. `gap`: entries are missing, and the base after them is not complete. `degraded`: one
+   * of the database's KEKs cannot open the newest records.
    */
-  readonly state: "standby" | "starting" | "current" | "gap";
+  readonly state: "standby" | "starting" | "current" | "gap" | "degraded";
   /** The timeline id as 32 hex digits. Empty until the first timeline is created. */
   readonly timeline: string;
   /** The newest record as `NUMBER:DIGEST`, for `backup restore --expect`; empty if unknown. */
   readonly head: string;
   /** The last entry that has been uploaded to the destination. */
   readonly shippedIndex: number;
-  /** Age of the oldest write that a restore would miss, in milliseconds; 0 if there is none. */
+  /**
+   * Age of the oldest write that a restore with any one KEK would miss, in milliseconds; 0 if there
+   * is none.
+   */
   readonly lagMs: number;
   /** The earliest and latest restorable times, in milliseconds since 1970; 0 if there are none. */
   readonly oldestMs: number;

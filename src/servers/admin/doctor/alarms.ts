@@ -204,7 +204,7 @@ export function nodeAlarms(facts: Facts): Alarm[] {
 type BackupFacts = Pick<BackupStatus, "problem" | "lagMs"> & { readonly state: string };
 
 function backupFailure({ state, problem, lagMs }: BackupFacts): Problem {
-  const isCritical = lagMs > backupLagMsMax || state !== "current";
+  const isCritical = lagMs > backupLagMsMax || (state !== "current" && state !== "degraded");
   return { event: "backup-failed", isCritical, what: "the backup is failing", error: problem };
 }
 

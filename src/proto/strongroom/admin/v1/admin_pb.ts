@@ -868,6 +868,7 @@ export type BackupStatus = Message<"strongroom.admin.v1.BackupStatus"> & {
   /**
    * `standby`: another node leads. `starting`: there is no base yet, or the head is not known.
    * `current`. `gap`: entries are missing, and the base after them is not complete.
+   * `degraded`: one of the database's KEKs cannot open the newest records.
    *
    * @generated from field: string state = 2;
    */
