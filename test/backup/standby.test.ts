@@ -42,7 +42,9 @@ test("standby: it survives SIGKILL, and takes over from a killed primary", {
   })().catch(() => {});
   const standby = new Server();
   const clone = new Server();
-  expect((await restore(standby, "--follow").ended).output).toContain("KEK_WRONG");
+  const mistaken = restore(standby, "--follow");
+  await mistaken.untilPrinted("KEK_WRONG");
+  await mistaken.stop("SIGTERM");
   expect(existsSync(standby.dataDir)).toBe(false);
   for (const { kek } of [standby, clone]) writeKek(kek, readFileSync(primary.kek));
 

@@ -73,6 +73,31 @@ async function inheritedBy(timelines: Timelines, own: Overview): Promise<Uint8Ar
   return [...seen, ...(await inheritedBy(timelines, parent))];
 }
 
+/** The timelines from which this one descends, up to the first that cannot be read. */
+async function ancestorsOf(timelines: Timelines, own: Overview): Promise<string[]> {
+  const timeline = (await authorOfHead(own))?.origin?.timeline;
+  if (timeline === undefined) return [];
+  const parent = await readOther(timelines, { ...own.reader.name, timeline });
+  if (parent === null || parent instanceof StrongroomError) return [timeline];
+  return [timeline, ...(await ancestorsOf(timelines, parent))];
+}
+
+/**
+ * A restore may change all KEKs, and a second site need not have the former ones. An ancestor that
+ * only lacks its KEK is therefore no obstacle: its erasures up to the restore were inherited.
+ * @throws RESTORE_FOREIGN_ERASURE, RESTORE_TIMELINE_NEEDS_KEK.
+ */
+function passUnreadable(own: Overview, id: string, cause: StrongroomError, isAncestor: boolean) {
+  const detail = `timeline ${id} cannot be checked: ${cause.message}`;
+  if (cause.code !== "KEK_WRONG")
+    throw new StrongroomError("RESTORE_FOREIGN_ERASURE", detail, { cause });
+  if (!isAncestor) throw new StrongroomError("RESTORE_TIMELINE_NEEDS_KEK", detail, { cause });
+  own.reader.source.warn(
+    `no given KEK opens timeline ${id}, from which this one descends; if that database has ` +
+      "kept running, repeat the erasures that you have requested there since",
+  );
+}
+
 async function undecided(other: Overview, erasures: readonly Uint8Array[]) {
   const named = erasures.slice(0, namedMax).map((listed) => {
     const { id, requestedMs } = readListed(listed).order;
@@ -86,8 +111,8 @@ async function undecided(other: Overview, erasures: readonly Uint8Array[]) {
 
 /**
  * The result may contain an erasure twice.
- * @throws RESTORE_FOREIGN_ERASURE, CONFIG_INVALID, BACKUP_TIMELINE_UNKNOWN, DESTINATION_*,
- *   RESTORE_INTERRUPTED, KEK_*.
+ * @throws RESTORE_FOREIGN_ERASURE, RESTORE_TIMELINE_NEEDS_KEK, CONFIG_INVALID,
+ *   BACKUP_TIMELINE_UNKNOWN, DESTINATION_*, RESTORE_INTERRUPTED, KEK_*.
  */
 export async function erasuresFor(
   timelines: Timelines,
@@ -118,8 +143,9 @@ export async function erasuresFor(
     const other = await readOther(timelines, name);
     if (other instanceof StrongroomError) {
       if (name.group !== group) continue;
-      const detail = `timeline ${name.timeline} cannot be checked: ${other.message}`;
-      throw new StrongroomError("RESTORE_FOREIGN_ERASURE", detail, { cause: other });
+      const ancestors = applied.has(name.timeline) ? [] : await ancestorsOf(timelines, own);
+      passUnreadable(own, name.timeline, other, ancestors.includes(name.timeline));
+      continue;
     }
     if (other === null || !equalBytes(other.head.header.database, own.head.header.database))
       continue;

@@ -97,11 +97,27 @@ export const restoreErrors = {
   },
   RESTORE_FOREIGN_ERASURE: {
     retryable: false,
-    what: "another timeline of the database has erasures that the restored one lacks",
+    what: "another timeline of the database may have erasures that the restored one lacks",
     kept: nothingWritten,
     todo:
       "if that timeline is a test copy, keep the keys with --ignore-erasures TIMELINE; if it is " +
       "the real database, leave them out with --apply-erasures TIMELINE",
+  },
+  RESTORE_TIMELINE_NEEDS_KEK: {
+    retryable: false,
+    what: "no given KEK opens another timeline, so it cannot be checked for erasures",
+    kept: nothingWritten,
+    todo:
+      "if that timeline is older than this one or a test copy, add --ignore-erasures TIMELINE; " +
+      "otherwise, also give a KEK that opens it",
+  },
+  RESTORE_KEK_REMOVED: {
+    retryable: false,
+    what: "the database has removed one of the given KEKs, which a restore would bring back",
+    kept: nothingWritten,
+    todo:
+      "take it out of the settings, and repeat the command with a current KEK; if you need it " +
+      "again, add it afterwards with `strongroom keys rewrap --add SPEC`",
   },
   RESTORE_PLAN_INVALID: {
     retryable: false,

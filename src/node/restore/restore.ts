@@ -10,7 +10,7 @@ import { downloadBase } from "../../backup/read/base-files.ts";
 import { withEarlierTime } from "../../backup/read/overview.ts";
 import type { Cut } from "../../backup/read/plan.ts";
 import { checkSignal, orCorruption } from "../../backup/read/source.ts";
-import { isStrongroomError } from "../../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
 import { newHistoryId } from "../../control/document.ts";
 import { folders, keyringGroup } from "../../replica/api/data-directory.ts";
@@ -20,6 +20,7 @@ import { newNodeId } from "../data-keys.ts";
 import { KnownData } from "../known-database.ts";
 import { stateFolderOf } from "../state-directory.ts";
 import { NewDirectory, removeTree, requireVacant, suspended } from "./new-directory.ts";
+import { type KekChanges, readKekChanges, removedKek, removedKekIn } from "./removed-keks.ts";
 import { type Renewal, renew } from "./renew.ts";
 import { withReplayed } from "./replay.ts";
 import { type RestoreDeps, type RestoreOptions, withSystems } from "./system.ts";
@@ -110,6 +111,10 @@ export function requireAllKeks({ kekSet }: RestoreDeps): void {
   if (broken !== undefined) throw broken.error;
 }
 
+function refuseRemoved(kekId: string | undefined): void {
+  if (kekId !== undefined) throw new StrongroomError("RESTORE_KEK_REMOVED", kekId);
+}
+
 /** In a replicated bucket, the record of a base backup can arrive long before its parts. */
 async function download({ overview, base }: Cut, disk: Disk, folder: string): Promise<void> {
   const { reader, periods } = overview;
@@ -130,6 +135,9 @@ function writeDirectories(request: RestoreRequest, deps: RestoreDeps): Promise<R
     );
     const { disk } = systems[0];
     checkTarget(disk, dataDir);
+    const kekChanges: KekChanges[] = [];
+    for (const { overview, index } of cuts) kekChanges.push(await readKekChanges(overview, index));
+    for (const changes of kekChanges) refuseRemoved(removedKek(source.keks, changes));
     using held = new DisposableStack();
     const directories = systems.map(({ options }) =>
       held.use(new NewDirectory(disk, options.dataDir)),
@@ -143,7 +151,10 @@ function writeDirectories(request: RestoreRequest, deps: RestoreDeps): Promise<R
       for (const [nth, cut] of cuts.entries()) {
         const system = systems[nth];
         const withState: WithState = (nodeId, work) =>
-          withReplayed({ system, kekSet, cut, nodeId }, work);
+          withReplayed({ system, kekSet, cut, nodeId }, (replica) => {
+            refuseRemoved(removedKekIn(replica, kekChanges[nth]));
+            return work(replica);
+          });
         restored.push(await restoreGroup(system, { ...cut, source }, request, withState));
       }
     } catch (error) {

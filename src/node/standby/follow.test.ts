@@ -203,6 +203,24 @@ describe("the destination", slow, () => {
     await node.node.close();
   });
 
+  test("a new standby waits for the key object of its own KEK", async () => {
+    const objects = new MemoryObjects();
+    const node = await new BackupRig(objects).open(new MemoryDisk(), {
+      keks: ["test:a", "test:b"],
+    });
+    await count(node);
+    const late = [...objects.objects].filter(
+      ([name, bytes]) => name.includes("/keys/") && bytes.includes("test:a"),
+    );
+    for (const [name] of late) objects.objects.delete(name);
+    const site = new SecondSite(objects.objects).start();
+    await Promise.race([site.ended, pause(120_000)]);
+    expect(site.status.problem?.explain()).toMatch(/KEK_WRONG.*replication/);
+    for (const [name, bytes] of late) objects.objects.set(name, bytes);
+    await site.reach(node);
+    await site.takeOverFrom(node);
+  });
+
   test("a record that never arrives is reported, and bypassed with the next base", async () => {
     const { objects, node, site } = await twoSites();
     await site.stop();

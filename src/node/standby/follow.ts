@@ -20,14 +20,27 @@ const pollMs = 500;
 /** After this time, a missing object is bypassed if there is a later base backup. */
 const lateMsMax = 60_000;
 const backoff = exponentialBackoff(1000, 30_000);
-/** Any other error ends a standby that has no data yet, because its settings are probably wrong. */
+/**
+ * Any other error ends a standby that has no data yet, because its settings are probably wrong. A
+ * wrong KEK cannot be told from one whose key object a replicated bucket has not delivered yet.
+ */
 const passing = [
   "BACKUP_NOT_FOUND",
   "BACKUP_OBJECT_MISSING",
   "BACKUP_OBJECT_DAMAGED",
   "DESTINATION_UNREACHABLE",
   "KEK_UNAVAILABLE",
+  "KEK_WRONG",
 ] as const;
+const ifKekIsWrong =
+  "the standby continues once a key for its KEK arrives; unless the bucket's replication is " +
+  "behind, check the standby's KEK, and that the primary has added it and can use it";
+
+function withAdvice(problem: StrongroomError): StrongroomError {
+  const { code, detail, facts } = problem;
+  if (code !== "KEK_WRONG") return problem;
+  return new StrongroomError(code, detail, { facts, todo: ifKekIsWrong });
+}
 
 export interface StandbyStatus {
   /** Empty until there is a copy. */
@@ -108,7 +121,7 @@ export class Follower {
       if (problem && !standby.hasWantedCopy && !isStrongroomError(problem, ...passing))
         throw problem;
       const record = standby.position?.record;
-      this.stall = problem ? { problem, record } : null;
+      this.stall = problem ? { problem: withAdvice(problem), record } : null;
       this.isStarting &&= standby.copy === null;
       await this.poll(standby);
       if (!problem || standby.position?.record !== record) failures = 1;
@@ -129,7 +142,8 @@ export class Follower {
         : ((await standby.orProblem(standby.sync(overview, lateMsMax))) ?? overview.headCorruption);
     const isSilent = standby.silentMs >= watchMs;
     if (isSilent) await standby.refuseNewerTimeline(standby.position?.timeMs ?? 0);
-    const mayBeLate = standby.copy !== null && problem?.code === "BACKUP_OBJECT_MISSING";
+    const mayBeLate =
+      standby.copy !== null && isStrongroomError(problem, "BACKUP_OBJECT_MISSING", "KEK_WRONG");
     if (problem !== null && (isSilent || !mayBeLate)) throw problem;
   }
 

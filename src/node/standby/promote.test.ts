@@ -15,7 +15,7 @@ import {
 } from "../../key-management/testing/erasing.ts";
 import { throwBug } from "../../platform/testing/bug.ts";
 import { checkPowerCuts } from "../../platform/testing/durability.ts";
-import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
 import { sized } from "../../platform/testing/sized.ts";
 import { pause } from "../../platform/testing/wait.ts";
@@ -415,4 +415,51 @@ test("a promotion reads more timelines than a key service's rate limit allows", 
   site.rig.retryMs = 60_000;
   await site.promote();
   expect(await site.serving(counter)).toBe(2);
+});
+
+test("an older state does not bring back a KEK that was removed after it", async () => {
+  const keks = ["test:a", "test:b"];
+  const { objects, node, site } = await twoSites(undefined, { keks });
+  await site.stop();
+  await count(node);
+  loseHead(objects);
+  await replicaOf(node).backup?.takeBase();
+  await node.node.keys.removeKek(fresh(), "test:b");
+  await node.node.close();
+  for (const name of objects.objects.keys())
+    if (name.includes("/data/")) await objects.delete(name);
+  site.rig.keks = keks;
+  await expect(site.promote("older-state")).rejects.toThrow("STANDBY_KEK_REMOVED");
+  site.rig.keks = ["test:a"];
+  await site.promote("older-state");
+});
+
+test("a promotion needs no KEK for the timeline from which its primary was restored", async () => {
+  const objects = new MemoryObjects();
+  const rig = new BackupRig(objects);
+  const original = await rig.open(new MemoryDisk());
+  await count(original);
+  await original.node.close();
+  rig.keks = ["test:a", "test:b"];
+  const node = await rig.open(await rig.restore());
+  await count(node);
+  const site = new SecondSite(objects.objects);
+  site.rig.keks = ["test:b"];
+  site.request = { timeline: node.node.status().backup?.timeline };
+  await site.start().reach(node);
+  await site.takeOverFrom(node);
+  expect(site.rig.warnings.join()).toContain("no given KEK opens timeline");
+});
+
+test("a promotion says that it lacks the KEK of a timeline that may be a successor", async () => {
+  const { objects, node, site } = await twoSites(undefined, { keks: ["test:a", "test:b"] });
+  await node.node.close();
+  const elsewhere = Object.assign(new BackupRig(objects), { keks: ["test:b"] });
+  const successor = await elsewhere.open(await elsewhere.restore());
+  await count(successor);
+  const ignore = [`${successor.node.status().backup?.timeline}`];
+  await successor.node.close();
+  await expect(site.promote()).rejects.toThrow(`TIMELINE_NEEDS_KEK] timeline ${ignore[0]}`);
+  site.request = { foreignErasures: { apply: [], ignore } };
+  await site.promote();
 });

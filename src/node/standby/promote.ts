@@ -17,12 +17,11 @@ import { type OpenedRecord, type TimelineReader, Timelines } from "../../backup/
 import { pollMs, watchMs } from "../../backup/write/old-timelines.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
-import { mayConcernKek } from "../../control/events.ts";
 import { isStandby, isUsed, keyringGroup } from "../../replica/api/data-directory.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import { clockGapMsMax } from "../../replica/propose/clock-vote.ts";
-import type { Replica } from "../../replica/replica.ts";
 import { removeTree } from "../restore/new-directory.ts";
+import { noKekChanges, readKekChanges, removedKekIn } from "../restore/removed-keks.ts";
 import { closingAfter, dropUnusedKeys, openStored } from "../restore/replay.ts";
 import { forgetFormer, requireAllKeks, restoreGroup } from "../restore/restore.ts";
 import { type RestoreDeps, withSystems } from "../restore/system.ts";
@@ -92,7 +91,7 @@ function checkErasuresListed({ base, reader }: Overview, index: number): void {
   deviate(reader.source, "unknown-erasures", text);
 }
 
-/** Applies the rest of the backup. @returns the erasures that it lists. */
+/** Applies the rest of the backup. @returns the erasures and changes of KEKs that it lists. */
 async function readToEnd(standby: Standby, request: PromoteRequest, { source }: RestoreDeps) {
   await using timelines = new Timelines(source);
   const first = await standby.orProblem(standby.overview(timelines));
@@ -110,7 +109,7 @@ async function readToEnd(standby: Standby, request: PromoteRequest, { source }: 
       "stopped, and whether it has later writes or erasures";
     deviate(source, "no-backup", text);
     if (first.code !== "DESTINATION_UNREACHABLE") await standby.catchUp(Number.POSITIVE_INFINITY);
-    return [];
+    return { erasures: [], kekChanges: noKekChanges };
   }
   if (request.timeline === undefined) await standby.refuseNewerTimeline(first.head.content.timeMs);
   const overview = await afterPrimary(standby, timelines, first);
@@ -128,16 +127,8 @@ async function readToEnd(standby: Standby, request: PromoteRequest, { source }: 
     deviate(source, "older-state", text);
   }
   checkErasuresListed(overview, copy.index);
-  return erasures;
-}
-
-/** A restore wraps its keys with every given KEK, which would undo the lockout of a leaked one. */
-function refuseRemovedKeks({ control, node }: Replica): void {
-  const rewraps = [...control.history.events.values()].filter(({ kind }) => kind === "rewrap");
-  const wasUsed = (id: string) => rewraps.some(({ detail }) => mayConcernKek(detail, id));
-  const current = control.active("index")?.wrappedKeys.map(({ kekId }) => kekId) ?? [];
-  const removed = node.kekSet.keks.find(({ id }) => wasUsed(id) && !current.includes(id));
-  if (removed !== undefined) throw new StrongroomError("STANDBY_KEK_REMOVED", removed.id);
+  const kekChanges = missed === null ? noKekChanges : await readKekChanges(overview, copy.index);
+  return { erasures, kekChanges };
 }
 
 /** A wrong clock would expire keys in what may be the last copy. @throws RESTORE_DIFFERS. */
@@ -157,14 +148,15 @@ async function writeDatabase(
 ): Promise<Promoted> {
   const { source, kekSet } = deps;
   const { disk } = system;
-  const erasures = await readToEnd(standby, request, deps);
+  const { erasures, kekChanges } = await readToEnd(standby, request, deps);
   const copy = await standby.open();
   const { group, timeline, database, wasCluster } = standby.directory.marker as Marker;
   const { node, machine, executor, flusher, store } = copy.replica;
   const { keystore, keeper } = node;
   const timeMs = copy.position?.timeMs ?? machine.timeMs;
   checkClock(source, standby.clock.nowMs(), timeMs);
-  refuseRemovedKeks(copy.replica);
+  const removed = removedKekIn(copy.replica, kekChanges);
+  if (removed !== undefined) throw new StrongroomError("STANDBY_KEK_REMOVED", removed);
   removeTree(disk, standby.directory.downloads);
   // After a crash, the keyring file and the manifest may be ahead of the store's last commit.
   await executor.unwrapMissing();

@@ -51,7 +51,8 @@ async function plan(timelines: Timelines, all: string[], timeline: string, index
   const target = { by: "index", value: index } as const;
   const request = { target, timelines: [timeline], expected: [], partial: false };
   return planRestore(timelines, request).catch((error): Promise<Cut[]> => {
-    if (!isStrongroomError(error, "RESTORE_FOREIGN_ERASURE")) throw error;
+    if (!isStrongroomError(error, "RESTORE_FOREIGN_ERASURE", "RESTORE_TIMELINE_NEEDS_KEK"))
+      throw error;
     const ignore = all.filter((one) => one !== timeline);
     return planRestore(timelines, { ...request, foreignErasures: { apply: [], ignore } });
   });
