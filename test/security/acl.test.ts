@@ -208,7 +208,9 @@ test("acl: a start loads a changed file, and refuses one that it cannot use", as
   expect(await usersAfterStart("ACL", "SETUSER", "bob")).toEqual(["ann", "default"]);
   expect(await usersAfterStart("PING")).toEqual(["ann", "bob", "default"]);
   writeFileSync(file, `${both}user cat\n`);
-  expect(await usersAfterStart("PING")).toEqual(["ann", "cat", "default"]);
+  expect(await usersAfterStart("PING")).toEqual(["ann", "bob", "cat", "default"]);
+  writeFileSync(file, both);
+  expect(await usersAfterStart("PING")).toEqual(["ann", "bob", "default"]);
 });
 
 test("acl: a client that deletes its own user gets the reply, and is then closed", async () => {
