@@ -156,8 +156,8 @@ export class Listeners {
         "CONFIG_INVALID",
         "all listeners share one password: give it to the first one, or use setUser",
       );
-    this.passwordDigest = digest;
     if (this.open.size === 0) await this.server.settle({ password: digest.toString("hex") });
+    this.passwordDigest = digest;
   }
 
   /** Also closes the listeners that are being opened. */

@@ -63,6 +63,8 @@ export class EmbeddedServer {
    */
   private readonly owner = User.parse("the application", "on ~* &* +@all") as User;
   private started: { redis: RedisServer; connection: LocalConnection } | null = null;
+  /** The option `preferSettings`, which also applies to the password of a listener. */
+  private prefer: StartupOptions["prefer"];
   private readonly closing = new AbortController();
 
   constructor(engine: Engine, audit: Audit, caller: Pick<AuditEvent, "who" | "from">) {
@@ -109,7 +111,9 @@ export class EmbeddedServer {
    * Compares options of `open` or `listen` with the stored settings, as `serve` does.
    * @throws RESTORE_SETTINGS_DIFFER, CONFIG_INVALID.
    */
-  async settle(options: StartupOptions): Promise<void> {
+  async settle(given: StartupOptions): Promise<void> {
+    this.prefer ??= given.prefer;
+    const options = { ...given, prefer: this.prefer };
     const { engine } = this;
     const startup = new StartupSettings({ engine, cluster: null, isJoining: false }, options, {
       scheduler: systemScheduler,

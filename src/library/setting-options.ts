@@ -171,7 +171,7 @@ export interface LibrarySettings {
   readonly skipEntry?: number | undefined;
   /**
    * Which side wins if the options differ from the stored settings after a restore. It has no
-   * effect once the node has started with that data. Default: none.
+   * effect on later edits of those options. Default: none.
    */
   readonly preferSettings?: "stored" | "startup" | undefined;
   /**

@@ -450,7 +450,7 @@ export const repairSettings = {
     choices: ["stored", "startup"],
     default: undefined,
     help: "which side wins if the options differ from the stored settings after a restore",
-    details: "It has no effect once the node has started with that data.",
+    details: "It has no effect on later edits of those options.",
     see: "#stored-settings",
     library: true,
   },

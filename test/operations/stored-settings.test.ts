@@ -18,15 +18,17 @@ test("stored settings: health names an overruled option until the file is rewrit
   expect(await overruled()).toBe(undefined);
   const first = await server.client();
   await first.call("MULTI");
+  for (let n = 1; n <= 150; n++) await first.call("CONFIG", "SET", "lfu-decay-time", `${n}`);
   await first.call("CONFIG", "SET", policy, "volatile-ttl");
   await first.call("CONFIG", "SET", policy, "volatile-lfu");
   await first.call("CONFIG", "GET", policy);
-  expect(String(await first.call("EXEC"))).toBe(`OK,OK,${policy},volatile-lfu`);
+  expect(String(await first.call("EXEC"))).toBe(`${"OK,".repeat(152)}${policy},volatile-lfu`);
   await first.call("CONFIG", "SET", "hash-max-listpack-entries", "8");
   await server.stop();
   await server.start();
   const client = await server.client();
   expect(String(await client.call("CONFIG", "GET", policy))).toContain("volatile-lfu");
+  expect(String(await client.call("CONFIG", "GET", "lfu-decay-time"))).toContain("150");
   expect(await overruled()).toBe(`${policy}, hash-max-listpack-entries`);
   await client.call("CONFIG", "REWRITE");
   expect(readFileSync(config, "utf8")).toBe(

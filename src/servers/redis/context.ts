@@ -374,7 +374,12 @@ export interface ConfigParameters {
   /** Absolute path of the configuration file, or "" if there is none. */
   readonly filePath: string;
   /** See `ConfigRewriter`. */
-  readonly rewriter: { begin(): void; touch(name: string): void; rewrite(): Promise<void> };
+  readonly rewriter: {
+    readonly hasStartPassword: boolean;
+    begin(): void;
+    touch(name: string): void;
+    rewrite(): Promise<void>;
+  };
 }
 
 /** What PUBSUB reports. */

@@ -10,7 +10,7 @@ import type { RowChange } from "../keyspace/stored-rows.ts";
 import { isBlank } from "./selector-rules.ts";
 import {
   isRowOfNodes,
-  passwordSetting,
+  passwordSettingOf,
   SettingHistory,
   type SettingValue,
   userSetting,
@@ -569,14 +569,16 @@ export class UserDirectory {
     });
   }
 
-  /** A sole password also ends when another is added, because `requirepass` would remove that. */
   private endedPasswords(users: ReadonlyMap<string, User | null>): SettingValue[] {
-    if (!users.has(defaultName)) return [];
-    const next = users.get(defaultName)?.passwords ?? [];
-    const present = [...new Set([...this.default.passwords, ...this.storedDefault().passwords])];
-    const isSole = present.length === 1 && next.length > 1;
-    const ended = present.filter((digest) => isSole || !next.includes(digest));
-    return ended.map((digest) => [passwordSetting, digest]);
+    return [...users].flatMap(([name, user]) => {
+      const next = user?.passwords ?? [];
+      const stored = name === defaultName ? this.storedDefault().passwords : [];
+      const present = [...new Set([...(this.get(name)?.passwords ?? []), ...stored])];
+      // A sole password also ends when another is added, because `requirepass` would remove that.
+      const isSole = name === defaultName && present.length === 1 && next.length > 1;
+      const ended = present.filter((digest) => isSole || !next.includes(digest));
+      return ended.map((digest): SettingValue => [passwordSettingOf(name), digest]);
+    });
   }
 
   private row(name: string, to: string): RowChange {

@@ -18,6 +18,8 @@ import type { Sha256 } from "./user.ts";
 /** The names of settings that are not parameters. A user's line is `userSetting(name)`. */
 export const passwordSetting = "requirepass";
 export const userSetting = (name: string): string => `user ${name}`;
+export const passwordSettingOf = (name: string): string =>
+  name === "default" ? passwordSetting : `password of ${name}`;
 
 /** Each of these parts of a configuration has its own record, because it may be absent. */
 export type OptionSet = "password" | "users" | "parameters";
@@ -27,6 +29,14 @@ export interface Start {
   readonly period: number;
   /** Digests of the options that were given, by the name of the setting. */
   readonly options: ReadonlyMap<string, string>;
+  /** Further options that are no edit, such as the lines that ACL SAVE has written since. */
+  readonly known: ReadonlyMap<string, string>;
+  /** The settings whose option, or lack of one, has never been in effect. */
+  readonly overruled: ReadonlySet<string>;
+}
+
+export function startOf(period: number, options: Start["options"] = new Map()): Start {
+  return { period, options, known: new Map(), overruled: new Set() };
 }
 
 export type SettingValue = readonly [name: string, value: string];
@@ -39,6 +49,8 @@ const replacedMax = 1024;
 const startRows = "start with ";
 /** Exists once a leader has stored its parameters. Until then, a missing one is unknown. */
 const parametersRow = "parameters stored";
+/** Until then, the id of the node that was leading when the upgrade began. */
+const leaderRow = "parameters expected from";
 const restoredRow = "was restored";
 /** The digests of replaced passwords of "default", newest first. */
 const passwordsRow = "replaced passwords";
@@ -48,7 +60,7 @@ const fileRow = "acl file";
 
 /** True for the rows that describe the nodes of one group, as opposed to its settings. */
 export const isRowOfNodes = (name: string): boolean =>
-  name.startsWith(startRows) || name.startsWith(`${fileRow} `) || name === restoredRow;
+  [startRows, `${fileRow} `, leaderRow, restoredRow].some((prefix) => name.startsWith(prefix));
 
 export class SettingHistory {
   /** Set at startup. A library has its own `id`, because its options are not those of `serve`. */
@@ -132,13 +144,23 @@ export class SettingHistory {
   previousStart(set: OptionSet): Start | null {
     const text = this.rows.get(this.startName(set));
     if (text === undefined) return null;
-    const { period, options } = JSON.parse(text);
-    return { period, options: new Map(options) };
+    const { period, options, known, overruled } = JSON.parse(text);
+    return {
+      period,
+      options: new Map(options),
+      known: new Map(known),
+      overruled: new Set(overruled),
+    };
   }
 
   /** The changes that replace this node's record. */
-  recording(set: OptionSet, { period, options }: Start): RowChange[] {
-    const text = JSON.stringify({ period, options: [...options] });
+  recording(set: OptionSet, { period, options, known, overruled }: Start): RowChange[] {
+    const text = JSON.stringify({
+      period,
+      options: [...options],
+      known: [...known],
+      overruled: [...overruled],
+    });
     return changed([this.row(this.startName(set), text)]);
   }
 
@@ -161,7 +183,16 @@ export class SettingHistory {
   }
 
   storingParameters(): RowChange[] {
-    return changed([this.row(parametersRow, "yes")]);
+    return changed([this.row(parametersRow, "yes"), this.row(leaderRow, "")]);
+  }
+
+  /** The node whose options were in effect when the upgrade began, if they are not stored yet. */
+  get formerLeader(): string | undefined {
+    return this.rows.get(leaderRow);
+  }
+
+  expectingParameters(nodeId: string): RowChange[] {
+    return this.formerLeader === undefined ? [this.row(leaderRow, nodeId)] : [];
   }
 
   get isRestored(): boolean {
@@ -170,7 +201,9 @@ export class SettingHistory {
 
   /** The starts of the original's nodes say nothing about a restored copy, whatever its id. */
   restoring(): RowChange[] {
-    const starts = [...this.rows.keys()].filter((name) => name.startsWith(startRows));
+    const starts = [...this.rows.keys()].filter(
+      (name) => name.startsWith(startRows) || name === leaderRow,
+    );
     return [...starts.map((name) => this.row(name, "")), this.row(restoredRow, "yes")];
   }
 
@@ -187,6 +220,16 @@ export class SettingHistory {
   knowsFile(text: string): boolean {
     const digest = this.hash(text);
     return [fileRow, this.ownFileRow].some((name) => this.rows.get(name) === digest);
+  }
+
+  /** True if a node of 1.0.0-rc.4 may have the newest file, and know it only from the group's row. */
+  get needsNewestFile(): boolean {
+    const newest = this.rows.get(fileRow);
+    const isOfOther = (name: string) => name.startsWith(`${fileRow} `) && name !== this.ownFileRow;
+    return (
+      newest !== undefined &&
+      [...this.rows].some(([name, digest]) => isOfOther(name) && digest !== newest)
+    );
   }
 
   /** @param isNewest - False if the group may have a newer file than this node. */

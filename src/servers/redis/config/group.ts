@@ -95,13 +95,20 @@ export async function setForGroup(server: ServerContext, all: readonly SettingCh
   given.delete("requirepass");
   const values = new Map([...given].map(([name, value]) => [name, normalized(name, value)]));
   const release = server.users.anticipate(values);
-  try {
-    // A transaction runs while an entry is being applied, which must not propose another.
-    await Promise.resolve();
-    await server.users.configure(values, password);
-  } finally {
-    release();
-  }
+  await server.users.configure(values, password).finally(release);
+}
+
+/** Like `setForGroup`, for a transaction. The parameters must satisfy `mayStoreLater`. */
+export async function setAfterExec({ users }: ServerContext, all: readonly SettingChange[]) {
+  const values = new Map(
+    all.map(({ name, value }) => [canonical(name), normalized(canonical(name), value)]),
+  );
+  const release = users.anticipate(values);
+  // A transaction runs while an entry is being applied, which must not propose another.
+  await Promise.resolve();
+  const isDue = ([name, value]: [string, string]): boolean =>
+    users.parameter(name) === value && users.storedParameter(name) !== value;
+  await users.update(() => ({ parameters: new Map([...values].filter(isDue)) })).finally(release);
 }
 
 /** Applies the values that are stored for the group, or else the defaults. Ignores other names. */

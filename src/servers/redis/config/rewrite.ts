@@ -25,7 +25,8 @@ export class ConfigRewriter {
    * file.
    */
   private readonly touched = new Set<string>();
-  private hasStartPassword: boolean;
+  /** True if the configuration sets a password. */
+  hasStartPassword: boolean;
   private last: Promise<void> = Promise.resolve();
 
   constructor(server: Server, file: ConfigFile | undefined, hasStartPassword: boolean) {

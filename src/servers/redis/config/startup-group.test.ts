@@ -5,6 +5,7 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { closeAll, inStep, leaderOf, TestCluster } from "../../../cluster/testing/nodes.ts";
 import type { TestNode } from "../../../node/testing/harness.ts";
+import { systemScheduler } from "../../../platform/process/scheduler.ts";
 import { pause, until } from "../../../platform/testing/wait.ts";
 import {
   accepted,
@@ -91,14 +92,43 @@ test("upgrade: the options of a follower do not replace those of an older leader
   expect(await everywhere((node) => parameterOf(node, "protected-mode"))).toBe("yes");
 });
 
-test("upgrade: the first upgraded node that leads stores its options", async () => {
-  await startWith(nodes[1], { parameters: { maxmemory: "7", [threshold]: "7" } });
-  await nodes[2].node.close();
+test("group options: the removal of a joining node's overruled option changes nothing", async () => {
+  await startWith(nodes[0], { parameters: { maxmemory: "7" } });
+  await startWith(nodes[1], { parameters: { maxmemory: "1" }, isJoining: true });
+  await startWith(nodes[1], {});
+  expect(await everywhere((node) => parameterOf(node, "maxmemory"))).toBe("7");
+});
+
+test.each([
+  ["is upgraded", "5 512"],
+  ["does not return", "7 512"],
+])("upgrade: if the former leader %s, the group stores %s", async (how, expected) => {
+  const hour = Promise.withResolvers<void>();
+  const delay = (ms: number, signal?: AbortSignal) =>
+    ms > 60_000 ? hour.promise : systemScheduler.delay(ms, signal);
+  const parameters = { "lfu-decay-time": "7", [threshold]: "7" };
+  await startWith(nodes[1], { parameters }, { scheduler: { ...systemScheduler, delay } });
+  await nodes.pop()?.node.close();
   await nodes[0].node.cluster?.stepAside();
-  nodes.pop();
   await until(() => nodes[1].node.cluster?.leads === true);
-  const limits = (node: TestNode) => parameterOf(node, "maxmemory") + parameterOf(node, threshold);
-  expect(await everywhere(limits)).toBe("77");
+  await pause(1000);
+  if (how === "is upgraded") await startWith(nodes[0], { parameters: { "lfu-decay-time": "5" } });
+  else hour.resolve();
+  const read = (node: TestNode) => ["lfu-decay-time", threshold].map((n) => parameterOf(node, n));
+  expect(await everywhere((node) => read(node).join(" "))).toBe(expected);
+});
+
+test("upgrade: a file that is not applied leaves the one that an older node may have", async () => {
+  const { users } = nodes[0].node.engine;
+  const newest = digestOf(fileOf(["leaver on >x"]));
+  const rows = [
+    { name: "acl file", from: "", to: newest },
+    { name: "acl file three", from: "", to: digestOf("an older file") },
+  ];
+  await users.update(() => ({ rows }));
+  await startWith(nodes[1], { users: ["# edited", "leaver on >x"] });
+  expect(await everywhere((node) => accepted(node, "leaver x"))).toBe("");
+  expect(users.rows.get("acl file")).toBe(newest);
 });
 
 test("downgrade: the rows by which rc.4 recognizes outdated credentials are kept", async () => {

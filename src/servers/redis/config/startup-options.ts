@@ -10,6 +10,7 @@ import { parseFile } from "../acl-file.ts";
 import type { Engine } from "../engine-api.ts";
 import { defaultOf, groupNames, normalized } from "./group.ts";
 import { shared } from "./parameters.ts";
+import { credentialsOf, lineOptions, withCredentials } from "./startup-lines.ts";
 
 /** An ACL file, or the `user` lines of a configuration file. */
 export interface UserFile {
@@ -81,33 +82,12 @@ export function userOf(setting: string): string {
   return setting.slice(userSetting("").length);
 }
 
-export function withPasswordsOf(user: User, { nopass, passwords }: User): User {
-  const changed = user.copy({ openChannels: false });
-  const rules = nopass ? ["nopass"] : ["resetpass", ...passwords.map((digest) => `#${digest}`)];
-  for (const rule of rules) changed.change(rule);
-  return changed;
-}
-
-/**
- * The option of each line, by the name of its setting. It is a digest of the passwords, a space,
- * and a digest of all rules. Comments, spelling and `acl-pubsub-default` make no difference.
- */
-export function lineOptions({ history, host }: UserDirectory, text: string): Map<string, string> {
-  const { users } = parseFile("", text, { openChannels: false }, host.sha256);
-  const optionOf = (user: User): string => {
-    const passwords = user.nopass ? "nopass" : user.passwords.toSorted().join();
-    return `${history.digestOf(passwords)} ${history.digestOf(user.toString())}`;
-  };
-  return new Map([...users].map(([name, user]) => [userSetting(name), optionOf(user)]));
-}
-
-/** True if two results of `lineOptions` have the same passwords. */
-export function hasSamePasswords(one: string | undefined, other: string | undefined): boolean {
-  return one !== undefined && one.split(" ")[0] === other?.split(" ")[0];
+export function storedUser(users: UserDirectory, name: string): User | undefined {
+  return name === defaultName ? users.storedDefault() : users.get(name);
 }
 
 function storedRules(users: UserDirectory, name: string): string {
-  return (name === defaultName ? users.storedDefault() : users.get(name))?.toString() ?? "";
+  return storedUser(users, name)?.toString() ?? "";
 }
 
 function lineNumbers(text: string): Map<string | undefined, number> {
@@ -129,7 +109,8 @@ export function lineOffers(
       name: userSetting(name),
       label: `${setting} (${place} ${numbers.get(name)})`,
       option: options.get(userSetting(name)),
-      wanted: () => String(isOverridden ? withPasswordsOf(user, users.storedDefault()) : user),
+      wanted: () =>
+        String(isOverridden ? withCredentials(user, credentialsOf(users.storedDefault())) : user),
       stored: () => storedRules(users, name),
     };
   });

@@ -12,17 +12,19 @@
  * @module
  */
 import { defaultName } from "../../../state/acl/directory.ts";
-import type { OptionSet, Start } from "../../../state/acl/setting-history.ts";
+import { type OptionSet, type Start, startOf } from "../../../state/acl/setting-history.ts";
+import { User } from "../../../state/acl/user.ts";
 import type { Engine } from "../engine-api.ts";
 import { defaultOf, groupNames } from "./group.ts";
+import { afterEdit } from "./startup-lines.ts";
 import {
-  hasSamePasswords,
   lineOffers,
   type Offer,
   omissionOffer,
   parameterOffers,
   passwordOffer,
   type StartupOptions,
+  storedUser,
   type UserFile,
   userOf,
 } from "./startup-options.ts";
@@ -31,6 +33,7 @@ import { type FirstStart, type Verdict, verdictOf } from "./startup-rule.ts";
 export interface StartingNode {
   readonly engine: Engine;
   readonly isJoining: boolean;
+  readonly cluster: { readonly leads: boolean } | null;
 }
 
 export interface Decision extends Offer {
@@ -38,13 +41,11 @@ export interface Decision extends Offer {
   readonly verdict: Verdict;
   /** The stored value on which the verdict is based. */
   readonly before: string;
+  /** The value to store if the option applies. For a line, it may differ from `wanted`. */
+  readonly after: string;
   /** True for a parameter that applies only because no leader has stored its parameters yet. */
   readonly fillsGap?: boolean;
-  /** True for a line whose passwords were not edited, so that its user keeps the stored ones. */
-  readonly keepsPasswords?: boolean;
 }
-
-const withoutOptions: Start = { period: 0, options: new Map() };
 
 export function optionsOf(offers: readonly Offer[]): Map<string, string> {
   return new Map(
@@ -78,12 +79,15 @@ export class StartupPlan {
     ];
   }
 
-  /** Every start records its parameters, so a node with that record has lacked the other parts. */
+  /**
+   * Every start records its parameters, so a node with that record has lacked the other parts. After
+   * a restore, that start may have been only a look at the data, which decides nothing about them.
+   */
   private previousStart(set: OptionSet): Start | null {
     const { history } = this.users;
     if (this.node.isJoining) return null;
-    const hasStarted = history.previousStart("parameters") !== null;
-    return history.previousStart(set) ?? (hasStarted ? withoutOptions : null);
+    const hasStarted = history.previousStart("parameters") !== null && !history.isRestored;
+    return history.previousStart(set) ?? (hasStarted ? startOf(0) : null);
   }
 
   private firstStart(otherwise: FirstStart): FirstStart {
@@ -91,13 +95,17 @@ export class StartupPlan {
     return this.options.prefer ?? (this.users.history.isRestored ? "refuse" : otherwise);
   }
 
+  /** @param verdict - It holds unless the option asks for the stored value. */
+  private decided(set: OptionSet, offer: Offer, verdict: Verdict): Decision {
+    const after = offer.wanted();
+    const before = offer.stored();
+    return { ...offer, set, before, after, verdict: after === before ? "agrees" : verdict };
+  }
+
   private judged(set: OptionSet, offer: Offer, previous: Start | FirstStart): Decision {
     const { name, option } = offer;
-    const wanted = offer.wanted();
-    const before = offer.stored();
-    if (wanted === before) return { ...offer, set, before, verdict: "agrees" };
-    const replacedIn = this.users.history.replacedIn(name, wanted);
-    return { ...offer, set, before, verdict: verdictOf({ name, option, replacedIn }, previous) };
+    const replacedIn = this.users.history.replacedIn(name, offer.wanted());
+    return this.decided(set, offer, verdictOf({ name, option, replacedIn }, previous));
   }
 
   private ofPassword(password: string): Decision {
@@ -113,52 +121,81 @@ export class StartupPlan {
     const hasPassword = this.options.password !== undefined;
     const lines = lineOffers(users, file, { openChannels, hasPassword });
     const options = optionsOf(lines);
+    const recorded = this.previousStart("users");
     // A file that the group already knows has no edits, even if this node has no record of it.
     const previous = history.knowsFile(file.text)
-      ? { period: 0, options }
-      : this.previousStart("users");
+      ? { ...startOf(0, options), overruled: recorded?.overruled ?? new Set<string>() }
+      : recorded;
+    const unlisted = [...users.storedRules.keys()]
+      .map((name) => omissionOffer(users, file, name))
+      .filter(({ name }) => !options.has(name) && userOf(name) !== defaultName);
+    if (previous !== null) {
+      const omissions = this.ofOmissions(unlisted, options, previous);
+      return [...lines.map((line) => this.ofLine(line, previous)), ...omissions];
+    }
     const isUnset = !history.hasFile && !history.isRestored && !node.isJoining;
     // An operator may have created an empty file for ACL SAVE.
     const listsAll = !isUnset && (history.hasFile || lines.length > 0);
-    const former = previous === null ? [] : [...previous.options.keys()].map(userOf);
-    const listed = new Set([defaultName, ...lines.map(({ name }) => userOf(name))]);
-    const omissions = (previous === null && listsAll ? [...users.storedRules.keys()] : former)
-      .filter((name) => !listed.has(name))
-      .map((name) => omissionOffer(users, file, name));
     const first = isUnset ? "unless-replaced" : this.firstStart("stored");
-    return [...lines, ...omissions].map((offer) => ({
-      ...this.judged("users", offer, previous ?? first),
-      keepsPasswords: hasSamePasswords(previous?.options.get(offer.name), offer.option),
-    }));
+    return [...lines, ...(listsAll ? unlisted : [])].map((one) => this.judged("users", one, first));
+  }
+
+  private ofLine(line: Offer, previous: Start): Decision {
+    const decision = this.judged("users", line, previous);
+    if (decision.verdict !== "applies") return decision;
+    const name = userOf(line.name);
+    const wanted = User.parse(name, decision.after) as User;
+    const edited = afterEdit(this.users, wanted, storedUser(this.users, name), previous);
+    const after = edited?.toString() ?? "";
+    return after === decision.before
+      ? { ...decision, verdict: "overruled" }
+      : { ...decision, after };
+  }
+
+  /** A user is deleted only if it has had a line. @param options - Those of the present lines. */
+  private ofOmissions(unlisted: readonly Offer[], options: Start["options"], previous: Start) {
+    // The file of the previous start has been put back after an ACL SAVE.
+    const isUnchanged =
+      options.size === previous.options.size &&
+      [...options].every(([name, option]) => previous.options.get(name) === option);
+    const former = { ...previous, options: new Map([...previous.options, ...previous.known]) };
+    return unlisted.flatMap((offer): Decision[] => {
+      const hadLine = former.options.has(offer.name);
+      if (hadLine && !isUnchanged) return [this.judged("users", offer, former)];
+      const isReported = hadLine || previous.overruled.has(offer.name);
+      return isReported ? [this.decided("users", offer, "overruled")] : [];
+    });
   }
 
   private ofParameters(given: ReadonlyMap<string, string>): Decision[] {
     const previous = this.previousStart("parameters");
     const { history } = this.users;
     // A single node without a record is `serve` on the library's database, or the reverse.
-    const first = this.firstStart(history.node.isMember ? "stored" : "unless-replaced");
+    const knowsAll = history.hasParameters && this.node.cluster === null;
+    const first = this.firstStart(knowsAll ? "unless-replaced" : "stored");
     return parameterOffers(this.node, given).map((offer): Decision => {
       const { name, option } = offer;
       // Such a value is never lowered, so there is nothing to decide.
       if (name === "databases" && Number(offer.wanted()) < Number(offer.stored()))
-        return this.judged("parameters", offer, { period: 0, options: optionsOf([offer]) });
-      if (previous !== null) return this.judged("parameters", offer, previous);
-      if (this.isGap(offer))
-        return { ...this.judged("parameters", offer, "startup"), fillsGap: true };
-      if (option === undefined) return this.judged("parameters", offer, withoutOptions);
-      // 1.0.0-rc.4 has stored this value without a history.
-      const isUnknown = !history.hasParameters && first === "unless-replaced";
-      return this.judged("parameters", offer, isUnknown ? "stored" : first);
+        return this.decided("parameters", offer, option === undefined ? "agrees" : "overruled");
+      if (previous === null && this.isGap(offer))
+        return { ...this.decided("parameters", offer, "applies"), fillsGap: true };
+      // The removal of an option that has never had an effect has none either.
+      if (option === undefined && (previous === null || previous.overruled.has(name)))
+        return this.decided("parameters", offer, "agrees");
+      return this.judged("parameters", offer, previous ?? first);
     });
   }
 
-  /** True if the node's own option was in effect, because the database had no value. */
+  /** True if the database has no value, so that 1.0.0-rc.4 would have used the node's option. */
   private isGap({ name, stored }: Offer): boolean {
     const { history } = this.users;
+    const { cluster, isJoining } = this.node;
     if (history.hasParameters) return false;
-    if (!groupNames.includes(name)) return stored() === defaultOf(this.node, name);
-    // A single node of 1.0.0-rc.4 ignored the rows that it had from a cluster.
-    const wasIgnored = !history.node.isMember && !history.isRestored;
+    if (!groupNames.includes(name))
+      return cluster?.leads !== false && !isJoining && stored() === defaultOf(this.node, name);
+    // A single node of that version ignored the rows that it had from a cluster.
+    const wasIgnored = cluster === null && !history.isRestored;
     return wasIgnored || this.users.storedParameter(name) === undefined;
   }
 }

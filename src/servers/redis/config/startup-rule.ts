@@ -41,5 +41,6 @@ export function verdictOf(
     return isLater ? "applies" : "overruled";
   }
   if (option === previous.options.get(name)) return option === undefined ? "agrees" : "overruled";
+  if (option !== undefined && option === previous.known.get(name)) return "overruled";
   return replacedIn !== null && replacedIn >= previous.period ? "overruled" : "applies";
 }

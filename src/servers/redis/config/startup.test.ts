@@ -50,6 +50,9 @@ test.each([
   ["a =b =c a b", "b"],
   ["a =b =a b", "a"],
   ["- =a =b - a", "b"],
+  ["a =b c a", "c"],
+  ["a =b c =b a", "b"],
+  ["a =b b a", "a"],
 ])("startup options: %s leaves the password %s", async (steps, expected) => {
   for (const step of steps.split(" ")) {
     if (step.startsWith("=")) await configSet(node, "requirepass", step[1]);
@@ -63,6 +66,8 @@ test.each([
   ["1 =2 3", "3"],
   ["1 =2 -", "0"],
   ["- =2 -", "2"],
+  ["1 =2 1 -", "0"],
+  ["1 =2 =3 2 2 -", "3"],
   ["1 =2 =3 2", "3"],
   ["1 =0 =3 -", "3"],
   ["- =1 =2 - 1", "1"],
@@ -151,13 +156,64 @@ test("ACL file: a change of acl-pubsub-default is no edit of the lines", async (
   expect(String(users.get("app"))).toContain("&*");
 });
 
-test("ACL file: one that a tool puts back after ACL SAVE revives nobody", async () => {
+const save = (...lines: string[]) =>
+  noteSaved({ users, cluster: null, relays: false }, fileOf(lines));
+
+test("ACL file: one that a tool puts back after ACL SAVE changes nothing", async () => {
   await start({ users: ["leaver on >x"] });
   await users.delete(["leaver"]);
-  await users.set("added", ["on", ">x"]);
-  await noteSaved({ users, cluster: null, relays: false }, fileOf(["added on >x"]));
   await start({ users: ["leaver on >x"] });
-  expect(accepted(node, "leaver x", "added x")).toBe("");
+  await users.set("added", ["on", ">x"]);
+  await save("added on >x");
+  for (const _ of ["first", "again"]) {
+    const reported = await start({ users: ["# managed", "leaver on >x"] });
+    expect(reported).toEqual(["aclfile (line 2)", "aclfile (omits a user)"]);
+    expect(accepted(node, "leaver x", "added x")).toBe("added x");
+  }
+});
+
+test("ACL file: a line that is removed after ACL SAVE deletes its user", async () => {
+  await start({ users: [] });
+  for (const name of ["one", "two"]) await users.set(name, ["on", ">x"]);
+  await save("one on >x", "two on >x");
+  await start({ users: ["one on >x"] });
+  expect(accepted(node, "one x", "two x")).toBe("one x");
+});
+
+// The first line is `app on >x +get`. With `save`, the command is followed by ACL SAVE.
+test.each([
+  ["delete", "on >x +set", ""],
+  ["delete", "on >x >z", "z"],
+  ["off", "on >x +set", ""],
+  ["off", "on >z", "z"],
+  ["resetpass >y", "on >x >z", "z"],
+  ["resetpass >y save", "on >x +set", "y"],
+  [">y", "on >x +set", "xy"],
+  [">y", "on >y", "y"],
+  [">y >z save", "on >x >z +get", "xz"],
+  ["+ping", "off >x", ""],
+  ["+ping", "on", ""],
+])(
+  "ACL file: after %s, the edited line %s leaves the passwords %j",
+  async (command, line, kept) => {
+    await start({ users: ["app on >x +get"] });
+    const rules = command.split(" ").filter((word) => word !== "save");
+    await (command === "delete" ? users.delete(["app"]) : users.set("app", rules));
+    if (command.endsWith("save")) await save(`app ${users.get("app")}`);
+    await start({ users: [`app ${line}`] });
+    expect([..."xyz"].filter((word) => accepted(node, `app ${word}`)).join("")).toBe(kept);
+  },
+);
+
+test.each([
+  [true, "a"],
+  [false, "a,any"],
+])("ACL file: with requirepass (%s), loading nopass admits %s", async (hasPassword, logins) => {
+  await start({ password: "a" });
+  const text = fileOf(["default on nopass +@all"]);
+  const found = parseFile("", text, users.options, users.host.sha256).users;
+  await loadUsers(users, found, text, hasPassword);
+  expect(accepted(node, "a", "any")).toBe(logins);
 });
 
 test("ACL file: one that is reverted after ACL LOAD is an edit", async () => {
@@ -211,8 +267,9 @@ test("restore: a look without the configuration does not make it seem edited", a
   await start(original);
   await start({ password: "b", users: [], parameters: { [policy]: "volatile-ttl" } });
   await restore();
-  await start({});
-  await start(original);
+  await start({ parameters: { maxmemory: "0" } });
+  await expect(start(original)).rejects.toThrow("RESTORE_SETTINGS_DIFFER");
+  await start({ ...original, prefer: "stored" });
   expect(accepted(node, "a", "b", "leaver x")).toBe("b");
   expect(parameterOf(node, policy)).toBe("volatile-ttl");
 });

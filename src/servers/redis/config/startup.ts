@@ -8,8 +8,8 @@
  *   line makes the node refuse all logins.
  * - An edit is dropped if its setting changes in the meantime, because that change is later.
  * - A start is recorded only together with its edits, or after them, so a crash loses none.
- * - In a database that has no stored parameters yet, the leader's options are in effect. So a
- *   follower records its parameters only once a leader has stored its own.
+ * - In a database that has no stored parameters yet, the leader's options are in effect. So the
+ *   other nodes record theirs only once that node has stored its own, after its upgrade.
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
@@ -28,20 +28,23 @@ import {
   type OptionSet,
   passwordSetting,
   type SettingValue,
+  startOf,
 } from "../../../state/acl/setting-history.ts";
 import { User } from "../../../state/acl/user.ts";
 import type { RowChange } from "../../../state/keyspace/stored-rows.ts";
 import { bulkLimitName, defaultOf, groupNames } from "./group.ts";
-import { type StartupOptions, userOf, withPasswordsOf } from "./startup-options.ts";
+import { type StartupOptions, userOf } from "./startup-options.ts";
 import { type Decision, optionsOf, type StartingNode, StartupPlan } from "./startup-plan.ts";
 
 const retryMs = 200;
 /** A start waits this long. Later attempts run in the background. */
 const waitMsMax = 5000;
+/** After this time, a leader stores its own parameters instead of those of the former leader. */
+const upgradeMsMax = 3_600_000;
 const labelsMax = 20;
 
 interface StartupNode extends StartingNode {
-  readonly cluster: Pick<ClusterMembership, "leads" | "changeUsers" | "peers"> | null;
+  readonly cluster: Pick<ClusterMembership, "leads" | "leader" | "changeUsers" | "peers"> | null;
 }
 
 export interface StartupHooks {
@@ -76,6 +79,7 @@ export class StartupSettings {
   /** Resolves when the start need not wait any longer. */
   private readonly ready = Promise.withResolvers<void>();
   private failure: unknown = null;
+  private isUpgradeOverdue = false;
 
   /** The users must be known. @throws RESTORE_SETTINGS_DIFFER, CONFIG_INVALID. */
   constructor(node: StartupNode, options: StartupOptions, hooks: StartupHooks) {
@@ -96,7 +100,11 @@ export class StartupSettings {
   /** The options that differ from the values in effect, as labels and as names of settings. */
   get overruled(): { labels: string[]; names: string[] } {
     const pending = new Set([...this.edits.keys()].map(({ name }) => name));
+    // An edit that was made after the start waits for the next one.
+    const isDue = ({ verdict, stored, before }: Decision): boolean =>
+      this.current !== this.decisions && verdict === "applies" && stored() === before;
     const found = this.current
+      .filter((one) => !isDue(one))
       .filter(({ option, verdict }) => option !== undefined || verdict === "overruled")
       .filter(({ name, wanted, stored }) => !pending.has(name) && wanted() !== stored());
     return { labels: labelsOf(found), names: found.map(({ name }) => name) };
@@ -133,18 +141,22 @@ export class StartupSettings {
     await this.repeat(() => this.storeUsers());
     unlock();
     if (this.options.parameters === undefined) return;
-    await this.repeat(() => this.adoptEviction());
+    await this.repeat(() => this.noteLeader());
     const { awaitsLeader } = this;
     if (!awaitsLeader) await this.repeat(() => this.storeParameters());
     await this.repeat(async () => this.hooks.recorded?.());
     this.ready.resolve();
-    if (awaitsLeader) await this.repeat(() => this.storeParameters());
+    if (!awaitsLeader) return;
+    const storing = this.repeat(() => this.storeParameters());
+    await withTimeout(this.hooks.scheduler, upgradeMsMax, storing);
+    this.isUpgradeOverdue = true;
+    await storing;
   }
 
-  private anticipate({ set, name, wanted }: Decision): () => void {
-    if (groupNames.includes(name)) return this.users.anticipate(new Map([[name, wanted()]]));
+  private anticipate({ set, name, after }: Decision): () => void {
+    if (groupNames.includes(name)) return this.users.anticipate(new Map([[name, after]]));
     // This ends with the next change of the user "default".
-    if (set === "password") this.users.require(Buffer.from(wanted(), "hex"));
+    if (set === "password") this.users.require(Buffer.from(after, "hex"));
     return () => {};
   }
 
@@ -190,8 +202,32 @@ export class StartupSettings {
   }
 
   private recording(set: OptionSet, period: number): RowChange[] {
-    const options = optionsOf(this.decisions.filter((one) => one.set === set));
-    return this.users.history.recording(set, { period, options });
+    const decisions = this.decisions.filter((one) => one.set === set);
+    const previous = this.node.isJoining ? null : this.users.history.previousStart(set);
+    const wasInEffect = ({ name, option }: Decision): boolean =>
+      option !== undefined &&
+      option === previous?.options.get(name) &&
+      !previous.overruled.has(name);
+    const overruled = decisions.filter((one) => one.verdict === "overruled" && !wasInEffect(one));
+    return this.users.history.recording(set, {
+      ...startOf(period, optionsOf(decisions)),
+      overruled: new Set(overruled.map(({ name }) => name)),
+      ...(set === "password" && { known: this.revokedOption(decisions[0]) }),
+    });
+  }
+
+  /**
+   * Remembers a password option that was outdated when another one replaced it. That one may be a
+   * flag for a single start, after which the return to the file is no rollback.
+   */
+  private revokedOption({ name, option, verdict, before }: Decision): ReadonlyMap<string, string> {
+    const { history } = this.users;
+    const { options, known } = history.previousStart("password") ?? startOf(0);
+    const former = options.get(name);
+    const wasValid = before.split(",").some((digest) => history.digestOf(digest) === former);
+    if (verdict === "applies" && former !== undefined && former !== option && !wasValid)
+      return known.size > 0 ? known : options;
+    return verdict === "agrees" && known.get(name) === option ? new Map() : known;
   }
 
   private async storeUsers(): Promise<void> {
@@ -210,7 +246,9 @@ export class StartupSettings {
     const { password, file } = this.options;
     const { history } = this.users;
     const lines = edits.filter(({ set }) => set === "users");
-    const users = new Map(lines.map((line) => [userOf(line.name), this.userFrom(line)]));
+    const users = new Map<string, User | null>();
+    for (const { name, after } of lines)
+      users.set(userOf(name), after === "" ? null : User.parse(userOf(name), after));
     // A node that is late with an earlier file must not delete these users again.
     const replaced = lines
       .filter(({ before }) => before === "")
@@ -224,18 +262,10 @@ export class StartupSettings {
     const { period, changes: rows } = history.nextPeriod(edits.length + replaced.length > 0);
     if (password !== undefined) rows.push(...this.recording("password", period));
     if (file !== undefined) {
-      rows.push(...history.recordingFile(file.text, this.isNewest(file.text)));
+      rows.push(...history.recordingFile(file.text, this.isNewest(file.text, lines.length > 0)));
       rows.push(...this.recording("users", period));
     }
     return { users, replaced, rows };
-  }
-
-  private userFrom({ name, wanted, keepsPasswords }: Decision): User | null {
-    if (wanted() === "") return null;
-    const user = User.parse(userOf(name), wanted()) as User;
-    const present =
-      user.name === defaultName ? this.users.storedDefault() : this.users.get(user.name);
-    return keepsPasswords && present !== undefined ? withPasswordsOf(user, present) : user;
   }
 
   /** True if 1.0.0-rc.4 would store this overruled password after a downgrade. */
@@ -245,39 +275,49 @@ export class StartupSettings {
   }
 
   /** True for a file that is new to the group, unless it has edits that came too late. */
-  private isNewest(text: string): boolean {
+  private isNewest(text: string, isApplied: boolean): boolean {
     const { history } = this.users;
     if (this.node.isJoining || history.knowsFile(text)) return false;
+    if (!isApplied && history.needsNewestFile) return false;
     const previous = history.previousStart("users");
     const isLate = ({ set, name, option, verdict }: Decision): boolean =>
       set === "users" && verdict === "overruled" && option !== previous?.options.get(name);
     return previous === null || !this.decisions.some(isLate);
   }
 
+  /** True while it is another node's turn to store its parameters. */
   private get awaitsLeader(): boolean {
-    return this.node.cluster?.leads === false && !this.users.history.hasParameters;
+    const { cluster } = this.node;
+    const { hasParameters, formerLeader, node } = this.users.history;
+    if (cluster === null || hasParameters || formerLeader === node.id) return false;
+    return !cluster.leads || (formerLeader !== undefined && !this.isUpgradeOverdue);
   }
 
   /**
-   * A leader of 1.0.0-rc.4 does not store its options. If this node has others, it stores the
-   * leader's, because it would otherwise begin to evict keys when it takes over.
+   * A leader of 1.0.0-rc.4 does not store its options, so this notes which node it is. If this node
+   * has other limits, it also stores the leader's, because it would evict keys when it takes over.
    */
-  private async adoptEviction(): Promise<void> {
-    if (!this.awaitsLeader) return;
+  private async noteLeader(): Promise<void> {
+    const { cluster } = this.node;
+    if (!this.awaitsLeader || cluster?.leads !== false) return;
+    const leader = cluster.leader?.nodeId;
+    if (leader === undefined) throw new StrongroomError("CLUSTER_NO_LEADER");
     const ofLeader = [...((await this.hooks.leaderParameters?.()) ?? [])];
     await this.node.engine.userBarrier.pass("brief");
     const differs = ([name, value]: SettingValue): boolean =>
       this.users.storedParameter(name) === undefined &&
       value !== (this.users.parameter(name) ?? defaultOf(this.node, name));
-    await this.update(() => ({
-      parameters: new Map(this.awaitsLeader ? ofLeader.filter(differs) : []),
-    }));
+    await this.update(() => {
+      if (!this.awaitsLeader) return {};
+      const rows = this.users.history.expectingParameters(leader);
+      return { parameters: new Map(ofLeader.filter(differs)), rows };
+    });
     this.pending();
   }
 
   private async storeParameters(): Promise<void> {
     const all = this.pending("parameters");
-    if (this.awaitsLeader) throw new StrongroomError("PEER_BEHIND", "the leader is not upgraded");
+    if (this.awaitsLeader) throw new StrongroomError("PEER_BEHIND", "it has not been upgraded yet");
     const thresholds = all.filter(({ name }) => !groupNames.includes(name));
     if (thresholds.length > 0) await this.share(thresholds);
     this.drop(thresholds);
@@ -296,7 +336,7 @@ export class StartupSettings {
 
   private share(thresholds: readonly Decision[]): Promise<void> {
     const { cluster, engine } = this.node;
-    const values = thresholds.map(({ name, wanted }): SettingValue => [name, wanted()]);
+    const values = thresholds.map(({ name, after }): SettingValue => [name, after]);
     if (cluster?.leads !== false) return engine.sharedSettings.set(new Map(values));
     return cluster.peers.atLeader(shareSettingsCall, values, { waitMs: 0 });
   }
@@ -304,14 +344,13 @@ export class StartupSettings {
   private planParameters(edits: readonly Decision[], replaced: readonly SettingValue[]): Update {
     const { history } = this.users;
     // The default of that limit differs between machines, so it must not be stored.
-    const stored = ({ name, option, wanted }: Decision): string | null =>
-      name === bulkLimitName && option === undefined ? null : wanted();
+    const stored = ({ name, option, after }: Decision): string | null =>
+      name === bulkLimitName && option === undefined ? null : after;
     const parameters = new Map(edits.map((edit) => [edit.name, stored(edit)]));
     const { period, changes } = history.nextPeriod(edits.length + replaced.length > 0);
     // A look at restored data without the configuration must not make its options seem edited.
-    const isLook = history.isRestored && this.options.parameters?.size === 0;
-    const recorded = isLook && history.previousStart("parameters") === null ? 0 : period;
-    const rows = [...changes, ...this.recording("parameters", recorded)];
+    const mayBeLook = history.isRestored && history.previousStart("parameters") === null;
+    const rows = [...changes, ...this.recording("parameters", mayBeLook ? 0 : period)];
     return { parameters, replaced, rows: [...rows, ...history.storingParameters()] };
   }
 }

@@ -15,6 +15,7 @@ import {
   identityName,
   isOfGroup,
   mayStoreLater,
+  setAfterExec,
   setForGroup,
 } from "../../config/group.ts";
 import { canonical, sharedKind } from "../../config/parameters.ts";
@@ -170,14 +171,14 @@ function setAll(call: Call, all: readonly SettingChange[]): Promise<void> | null
   if (why !== null)
     refuse(names.find((name) => name.startsWith("tls-")) ?? "", why, changes.length);
   if (shared.length + ofGroup.length === 0) return null;
+  if (call.isQueued) {
+    setAfterExec(call.server, ofGroup).catch((error) => call.server.host.report(error));
+    return null;
+  }
   const store = async (): Promise<void> => {
     if (shared.length > 0) await settings.share(shared);
     if (ofGroup.length > 0) await setForGroup(call.server, ofGroup);
   };
-  if (call.isQueued) {
-    store().catch((error) => call.server.host.report(error));
-    return null;
-  }
   return store().then(
     () => awaitFollowers(call.server),
     (error) => {
