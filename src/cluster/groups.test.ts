@@ -7,7 +7,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
 import { smallOptions } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
-import { until } from "../platform/testing/wait.ts";
+import { pause, until } from "../platform/testing/wait.ts";
 import { joiningPath } from "../replica/api/data-directory.ts";
 import type { AdminBackend } from "../servers/admin/backend.ts";
 import { beginMigration } from "../servers/admin/slots.ts";
@@ -149,4 +149,17 @@ test("groups: a node that disagrees about the number of groups founds none", asy
   cluster.groups = { ...groups, foundingProblem: "--groups is 2, but etcd has 3" };
   await expect(cluster.open("a")).rejects.toThrow(/CONFIG_INVALID.*etcd has 3/);
   expect(cluster.storage.document).toBeNull();
+});
+
+test("groups: no slots are handed over while the directory is unreachable", async () => {
+  const { nodes, clusters } = await new TestGroups().open();
+  onTestFinished(() => closeAll(nodes));
+  const [{ node }] = nodes;
+  const request = { source: 0, target: 1, slots: "5", force: false };
+  await beginMigration({ cluster: node.cluster } as AdminBackend, request);
+  const directory = { problem: new StrongroomError("DIRECTORY_UNREACHABLE") };
+  Object.assign(clusters[0].groups ?? {}, { directory });
+  await pause(31_000);
+  expect(node.engine.slots.rows.get("out")).toMatch(/ended.*DIRECTORY_UNREACHABLE/);
+  expect(node.engine.slots.text).toBe("0-16383");
 });

@@ -437,6 +437,14 @@ export const peerErrors = {
     kept: "nothing was copied, and the slots remain with their current group",
     todo: "migrate fewer slots, or give the target's nodes more memory",
   },
+  SLOTS_OTHER_DATABASE: {
+    retryable: false,
+    what: "a database other than 0 has keys, but a cluster with several groups has only database 0",
+    kept: "no slot was moved, and all keys remain where they are",
+    todo:
+      "switch the applications that use that database to database 0, transfer its keys with MOVE " +
+      "or delete them with FLUSHDB, and try again",
+  },
   SLOTS_GROUPS_DIFFER: {
     retryable: false,
     what: "the target group is configured differently, so clients could see different behavior",

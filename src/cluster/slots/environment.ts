@@ -4,6 +4,7 @@
  * group copies this state, and a migration compares it first.
  * @module
  */
+import { StrongroomError } from "../../base/errors.ts";
 import { type CallOptions, call, unlessError } from "../../replica/api/call.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { isInheritedRow, parameterRows } from "../../state/acl/directory.ts";
@@ -59,4 +60,11 @@ export async function environmentOf(replica: Replica): Promise<string[]> {
 /** The names of the parts in which two results of `environmentOf` differ. */
 export function differences(one: readonly string[], other: readonly string[]): string[] {
   return parts.filter((_, n) => one[n] !== other[n]);
+}
+
+/** @throws SLOTS_GROUPS_DIFFER unless `differing`, a result of `differences`, is empty. */
+export function requireSame(source: number, target: number, differing: readonly string[]): void {
+  if (differing.length === 0) return;
+  const detail = `groups ${source} and ${target} have different ${differing.join(" and ")}`;
+  throw new StrongroomError("SLOTS_GROUPS_DIFFER", detail);
 }

@@ -24,7 +24,7 @@ import type { GroupSide } from "./group-side.ts";
 export interface LocalGroup {
   readonly own: GroupSide;
   /** Starts a migration of this group's slots. @returns its number. */
-  begin(target: number, slots: SlotTable): Promise<number>;
+  begin(target: number, slots: SlotTable, compares: boolean): Promise<number>;
   /** See `environmentOf`. */
   environment(): Promise<string[]>;
   /** True if a Redis replica follows a node of this group. */
@@ -63,12 +63,19 @@ const roomCall = definePeerCall("slots.room", reads, ({ own }: LocalGroup, keyCo
   own.requireRoom(keyCount),
 );
 
+interface BeginRequest {
+  readonly target: number;
+  readonly slots: string;
+  /** False after --force, and missing in the requests of 1.0.0-rc.4. */
+  readonly compares?: boolean;
+}
+
 const beginCall = definePeerCall(
   "slots.begin",
   writes,
-  (group: LocalGroup, { target, slots }: { target: number; slots: string }) => {
+  (group: LocalGroup, { target, slots, compares }: BeginRequest) => {
     requireValid(Number.isInteger(target) && typeof slots === "string");
-    return group.begin(target, parseSlots(slots));
+    return group.begin(target, parseSlots(slots), compares === true);
   },
 );
 
@@ -180,8 +187,8 @@ export class RemoteSide implements GroupSide {
     return this.groups.call(this.group, roomCall, keyCount);
   }
 
-  begin(target: number, slots: SlotTable): Promise<number> {
-    return this.groups.call(this.group, beginCall, { target, slots: formatSlots(slots) });
+  begin(target: number, slots: SlotTable, compares = false): Promise<number> {
+    return this.groups.call(this.group, beginCall, { target, slots: formatSlots(slots), compares });
   }
 
   change(changes: readonly RowChange[]): Promise<boolean> {

@@ -219,8 +219,8 @@ async function twoGroups(link: Link = (_, deliver) => deliver(), targetOptions =
     target,
     leader,
     /** @returns the source's row, which has the reason for a failure. */
-    async migrate(slots = "3300") {
-      await leader.migrations.begin(1, parseSlots(slots));
+    async migrate(slots = "3300", compares = false) {
+      await leader.migrations.begin(1, parseSlots(slots), compares);
       await leader.migrations.running;
       return leader.node.engine.slots.rows.get("out");
     },
@@ -480,3 +480,39 @@ test("slots: a copy survives a short lack of space in the target's etcd", async 
   await groups.leader.run("set", "b", "v");
   expect(await groups.migrate()).toBe("1 ended 1 3300");
 });
+
+test.for(["slots.write", "slots.change"])(
+  "slots: a key that reaches another database before the last %s rolls the migration back",
+  async (step) => {
+    let hasCopied = false;
+    await using groups = await twoGroups(async (name, deliver) => {
+      hasCopied ||= name === "slots.write";
+      if (hasCopied && name === step) await leader.run("move", "job", "1");
+      return deliver();
+    });
+    const leader: Member = groups.leader;
+    await leader.run("mset", "b", "v", "job", "to do");
+    expect(await groups.migrate()).toMatch(/SLOTS_OTHER_DATABASE.*database 1/);
+    expect(leader.node.engine.slots.text).toBe(allSlots);
+    await expect(groups.migrate()).rejects.toThrow("SLOTS_OTHER_DATABASE");
+  },
+);
+
+test.for([
+  ["fails if the target never follows", true, 40_000, /SLOTS_GROUPS_DIFFER.*ACL users/],
+  ["waits for the target to follow", true, 20_000, /^1 ended 1 3300$/],
+  ["ignores the difference if it is forced", false, 40_000, /^1 ended 1 3300$/],
+] as const)(
+  "slots: a migration during which the source deletes a user %s",
+  async ([, compares, laterMs, outcome]) => {
+    await using groups = await twoGroups(linkWith(0, () => source.delete(["ann"])));
+    const source: Member["node"]["engine"]["users"] = groups.leader.node.engine.users;
+    const target = (groups.target.leader as Member).node.engine.users;
+    for (const users of [source, target]) await users.set("ann", ["on"]);
+    await groups.leader.run("set", "b", "v");
+    const migrating = groups.migrate("3300", compares);
+    await pause(laterMs);
+    await target.delete(["ann"]);
+    expect(await migrating).toMatch(outcome);
+  },
+);

@@ -6,12 +6,14 @@
  * Hazards: a write during the copy must reach the target, so changed keys are copied again. The
  * last of them are copied while all of the source's clients wait. The source gives up the slots
  * only if no key has changed since then. Clients can write faster than keys are copied, so their
- * writes are throttled if the migration would otherwise never end.
+ * writes are throttled if the migration would otherwise never end. A copy can take hours, so the
+ * conditions under which it began are checked again before the handover.
  * @module
  */
 
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Clock, Scheduler } from "../../base/ports.ts";
+import { isRetryable } from "../../base/retry.ts";
 import { difference, formatSlots, haveCommon } from "../../base/slots.ts";
 import { withTimeout } from "../../base/timeout.ts";
 import { waitUntil } from "../../base/wait-until.ts";
@@ -40,11 +42,16 @@ export interface MigrationDeps {
   readonly holdWrites: () => () => void;
   /** True while an erasure is searching for keys, during which slots must not be migrated. */
   readonly isErasing: () => boolean;
+  /** @throws SLOTS_OTHER_DATABASE if a database other than 0 has keys, which would be stranded. */
+  readonly requireOneDatabase: () => void;
   /** Resolves once this node redirects clients to the new owner, or the signal is aborted. */
   readonly isKnown: (migration: OutgoingMigration, signal: AbortSignal) => Promise<void>;
   readonly scheduler: Scheduler;
   readonly clock: Clock;
 }
+
+/** Throws if clients could not use the slots in the target as they do now. */
+type TargetCheck = () => Promise<void>;
 
 /** Clients are paused only once about this many keys are left. */
 const lastKeysMax = 200;
@@ -62,6 +69,8 @@ const handoversMax = 5;
 const refillShare = 2 / 3;
 /** The maximum time for which throttling delays a write. */
 const throttleMsMax = 1000;
+/** How long a `TargetCheck` may fail. An operator needs time to send a command to each group. */
+const unfitMsMax = 30_000;
 const pollMs = 1;
 /** The delay before the next attempt to reach the target. */
 const retryMs = 100;
@@ -89,8 +98,8 @@ class Migration {
     this.sender = new PartSender({ ...deps, target: this.target, check }, migration);
   }
 
-  async run(): Promise<void> {
-    const { copies, deps } = this;
+  async run(checkTarget: TargetCheck): Promise<void> {
+    const { copies } = this;
     let part = await copies.next();
     await this.sender.requireRoom(copies.keyCountMin);
     for (; part !== null; part = await copies.next()) {
@@ -98,16 +107,42 @@ class Migration {
       await this.limitBacklog();
     }
     for (let left = handoversMax; left > 0; left--) {
-      while (deps.isErasing()) {
-        await this.limitBacklog();
-        await this.send(await copies.nextChanged());
-        await deps.scheduler.delay(retryMs);
-      }
-      const hasCaughtUp = await this.catchUp(lastKeysMax);
+      const hasCaughtUp = await this.approachHandover(checkTarget);
       if (await this.handOver()) return;
       if (!hasCaughtUp) break;
     }
     throw failed(copies.changes > 0 ? tooFast : noResponse);
+  }
+
+  /**
+   * Copies changed keys until nothing stands in the way of the handover. The target is checked just
+   * before the pause, because the check needs commands that wait during a pause.
+   * @returns false if the copy cannot keep up.
+   */
+  private async approachHandover(checkTarget: TargetCheck): Promise<boolean> {
+    const { copies, deps } = this;
+    let unfitSinceMs: number | null = null;
+    for (;;) {
+      if (deps.isErasing()) unfitSinceMs = null;
+      else {
+        const hasCaughtUp = await this.catchUp(lastKeysMax);
+        // Clients must not wait for an election in the target.
+        await this.sender.applied;
+        try {
+          await checkTarget();
+          return hasCaughtUp;
+        } catch (error) {
+          if (!isStrongroomError(error)) throw error;
+          const nowMs = deps.clock.monotonicMs();
+          unfitSinceMs ??= nowMs;
+          const mayPass = isRetryable(error) || error.code === "SLOTS_GROUPS_DIFFER";
+          if (!mayPass || nowMs - unfitSinceMs >= unfitMsMax) throw error;
+        }
+      }
+      await this.limitBacklog();
+      await this.send(await copies.nextChanged());
+      await deps.scheduler.delay(retryMs);
+    }
   }
 
   /** Bounds the memory of the changes that wait for the end of the scan. */
@@ -160,6 +195,7 @@ class Migration {
 
   private check(): void {
     this.deps.own.requireLeader();
+    this.deps.requireOneDatabase();
     if (this.copies.isFlushed) throw failed("all keys were deleted during the migration");
     if (this.copies.hasOverflowed) throw failed(tooFast);
   }
@@ -172,8 +208,6 @@ class Migration {
   /** @returns false if the pause was too short for the last keys, so the copy must continue. */
   private async handOver(): Promise<boolean> {
     const { scheduler } = this.deps;
-    // Clients must not wait for an election in the target.
-    await this.sender.applied;
     const release = this.deps.hold();
     let preparing = Promise.resolve(false);
     let giving = Promise.resolve(false);
@@ -292,13 +326,14 @@ export async function beginMigration(
 export async function runMigration(
   deps: MigrationDeps,
   migration: OutgoingMigration,
+  checkTarget: TargetCheck,
 ): Promise<void> {
   let copies: SlotCopies | null = null;
   try {
     // This can take hours, in which the changed keys must not accumulate.
     await awaitTarget(deps, migration);
     copies = deps.watch(migration.slots);
-    await new Migration(deps, migration, copies).run();
+    await new Migration(deps, migration, copies).run(checkTarget);
   } catch (error) {
     if (!isStrongroomError(error)) throw error;
     await undo(deps.own, migration.number, error.message);

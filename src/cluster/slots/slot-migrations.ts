@@ -14,7 +14,7 @@ import { statusCall } from "../../replica/status.ts";
 import { leftoverRow, SlotState, type SlotTable } from "../../state/keyspace/slots/state.ts";
 import { requireIntroduced } from "../introductions.ts";
 import { SlotCopies } from "./copies.ts";
-import { environmentOf } from "./environment.ts";
+import { differences, environmentOf, requireSame } from "./environment.ts";
 import { type GroupCalls, type LocalGroup, RemoteSide } from "./group-calls.ts";
 import { OwnSide } from "./group-side.ts";
 import { beginMigration, finishMigration, type MigrationDeps, runMigration } from "./migration.ts";
@@ -61,6 +61,7 @@ export class SlotMigrations implements LocalGroup {
       hold: () => this.holdClients(),
       holdWrites: () => node.observers.hold("writes"),
       isErasing: () => replica.erasures.isDeleting,
+      requireOneDatabase: () => this.requireOneDatabase(),
       isKnown: (migration, signal) => groups.isKnown(migration, signal),
       scheduler,
       clock,
@@ -98,18 +99,32 @@ export class SlotMigrations implements LocalGroup {
     await Promise.all([ask(groups.own, this), ask(target, new RemoteSide(groups, target))]);
   }
 
+  private requireOneDatabase(): void {
+    const { directory, databaseCount } = this.replica.databases;
+    for (let number = 1; number < databaseCount; number++)
+      if (directory.count(number) > 0)
+        throw new StrongroomError("SLOTS_OTHER_DATABASE", `database ${number}`);
+  }
+
+  /** Repeats the checks that the node which received the operator's request made at the start. */
+  private async checkTarget(target: number, compares: boolean): Promise<void> {
+    const problem = this.replica.node.cluster?.groups?.directory?.problem;
+    if (problem?.code === "DIRECTORY_UNREACHABLE") throw problem;
+    if (!compares) return;
+    const sides = [this, new RemoteSide(this.groups, target)];
+    const [own, other] = await Promise.all(sides.map((side) => side.environment()));
+    requireSame(this.groups.own, target, differences(own, other));
+  }
+
   /**
    * Starts migrating slots.
+   * @param compares - Hand them over only if the groups have equal users, functions and settings.
    * @returns the migration's number. Its result appears in the replicated state.
-   * @throws SLOTS_MOVE_FAILED if a database other than 0 has keys, SLOTS_REDIS_REPLICAS, and the
-   *   errors of `beginMigration`.
+   * @throws SLOTS_OTHER_DATABASE, SLOTS_REDIS_REPLICAS, and the errors of `beginMigration`.
    */
-  async begin(target: number, slots: SlotTable): Promise<number> {
+  async begin(target: number, slots: SlotTable, compares = false): Promise<number> {
     if (this.isMigrating) throw new StrongroomError("SLOTS_MOVE_RUNNING");
-    const { directory } = this.replica.databases;
-    for (let number = 1; number < this.replica.databases.databaseCount; number++)
-      if (directory.count(number) > 0)
-        throw new StrongroomError("SLOTS_MOVE_FAILED", `database ${number} has keys`);
+    this.requireOneDatabase();
     this.isMigrating = true;
     try {
       await this.requireNoRedisReplicas(target);
@@ -118,7 +133,8 @@ export class SlotMigrations implements LocalGroup {
       // The target then indexes the keys as they arrive.
       await this.replica.search.groups.shareDefinitions(target);
       const migration = await beginMigration(this.deps, target, slots);
-      void this.run(() => runMigration(this.deps, migration));
+      const checkTarget = () => this.checkTarget(target, compares);
+      void this.run(() => runMigration(this.deps, migration, checkTarget));
       return migration.number;
     } catch (error) {
       this.isMigrating = false;

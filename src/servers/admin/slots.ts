@@ -5,6 +5,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { StrongroomError } from "../../base/errors.ts";
 import { formatSlots } from "../../base/slots.ts";
+import { requireSame } from "../../cluster/slots/environment.ts";
 import type {
   MoveSlotsRequest,
   RemoveGroupRequest,
@@ -69,12 +70,8 @@ export async function beginMigration(
   // The migration would succeed, but no node could redirect clients to the new owner.
   const problem = cluster.groups.directory?.problem;
   if (problem?.code === "DIRECTORY_UNREACHABLE") throw problem;
-  const differing = force ? [] : await cluster.compareGroups(source, target);
-  if (differing.length > 0) {
-    const detail = `groups ${source} and ${target} have different ${differing.join(" and ")}`;
-    throw new StrongroomError("SLOTS_GROUPS_DIFFER", detail);
-  }
-  return cluster.slotsOf(source).begin(target, table);
+  if (!force) requireSame(source, target, await cluster.compareGroups(source, target));
+  return cluster.slotsOf(source).begin(target, table, !force);
 }
 
 /** @throws CLUSTER_NONE, and the errors of `ClusterMembership.removeGroup`. */

@@ -141,3 +141,34 @@ test("slots: a client of the TLS port is sent to TLS ports", () => {
   const { client } = serverWith({ settings: { "tls-port": Number(localAddress.split(":")[1]) } });
   expect(client.call("get foo")).toBe("-MOVED 12182 h:2002\r\n");
 });
+
+/** A client of a group that has been the only one so far. `divide` ends the first migration. */
+function undividedServer() {
+  const { client, own, server } = serverWith({});
+  server.engine.slots.table = null;
+  server.engine.report((observer) => observer.slotsChanged?.());
+  return { client, divide: () => own("0-9999") };
+}
+
+test("slots: a database that was selected before the first migration can no longer be used", () => {
+  const { client, divide } = undividedServer();
+  expect(client.call("select 1", "set bar 1")).toBe("+OK\r\n+OK\r\n");
+  divide();
+  for (const command of ["set bar 2", "get bar", "rpush foo 1", "dbsize"])
+    expect(client.call(command)).toMatch(/^-ERR .* only database 0.*SELECT 0/);
+  expect(client.call("multi", "set bar 2", "exec")).toMatch(/only database 0.*-EXECABORT/s);
+  expect(client.call("ping", "select 0", "set bar 2")).toBe("+PONG\r\n+OK\r\n+OK\r\n");
+});
+
+test.for([
+  [["select 1", "set bar 1", "select 0"], /only database 0/],
+  [["move bar 1"], /MOVE is not allowed/],
+  [["copy bar bar db 1"], /another database is not allowed/],
+  [["swapdb 0 1"], /SWAPDB is not allowed/],
+  [["select 1", "select 0", "set bar 1"], /^\*3\r\n(\+OK\r\n){3}$/],
+] as const)("slots: EXEC checks %j, queued before the first migration", ([commands, reply]) => {
+  const { client, divide } = undividedServer();
+  expect(client.call("multi", ...commands)).not.toContain("-");
+  divide();
+  expect(client.call("exec")).toMatch(reply);
+});

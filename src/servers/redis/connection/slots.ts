@@ -20,6 +20,9 @@ import type { ClientConnection, TableEntry, Transaction } from "../context.ts";
 
 const crossSlot = "CROSSSLOT Keys in request don't hash to the same slot";
 const down = "CLUSTERDOWN Hash slot not served; the command was not executed, try again";
+const otherDatabase =
+  "ERR a cluster with several groups has only database 0; the command was not executed. Send " +
+  "SELECT 0, or connect without a database number";
 
 /** Null if there is nothing to check. A node that does not know its slots relays to the leader. */
 export function slotTableOf({ engine }: Pick<ConnectionServer, "engine">): Uint8Array | null {
@@ -47,6 +50,18 @@ function slotOfTransaction(
     if (spanned?.[slot] !== 1 || spanned[next] !== 1) slot = joinSlots(slot, next);
   }
   return slot;
+}
+
+/** The error for a transaction whose commands were queued before the slots were divided. */
+function queuedRefusal(server: ConnectionServer, { commands }: Transaction): string | null {
+  for (const { spec, db, args } of commands) {
+    if (spec === null) continue;
+    if (db !== 0) return otherDatabase;
+    const entry = server.entryOf.get(spec);
+    const refusal = entry === undefined ? null : dividedRefusal(entry.access, args);
+    if (refusal !== null) return refusal;
+  }
+  return null;
 }
 
 /**
@@ -101,6 +116,10 @@ export function presentSlotError(
   if (table === null) return null;
   const { transaction, watches, spansSlots } = client.session;
   const isExec = entry.name === "exec" && transaction !== null;
+  // The connection may have selected another database before the slots were divided.
+  if (entry.spec !== null && (transaction ?? client.session).db !== 0) return otherDatabase;
+  const refusal = isExec ? queuedRefusal(server, transaction) : null;
+  if (refusal !== null) return refusal;
   // Only another node knows whether the watched key has changed in the meantime.
   const gone = isExec && watches.find(({ key }) => table[slotOf(key)] === 0);
   if (gone) return redirection(server, client, slotOf(gone.key));
