@@ -79,8 +79,9 @@ export async function listMissingCommands(
   if (masters.length > 0 && calls.size === 0)
     report.note("the source hides INFO commandstats, so the commands in use were not checked");
   warnOfAccessTimes(calls, report);
-  // The import itself sends this command.
+  // The import itself sends these commands.
   calls.delete("ft._aliaslist");
+  calls.delete("spexpiretime");
   const used = [...calls].filter(([name, count]) => count > 0 && !betweenServers.test(name));
   if (used.length === 0) return 0;
   // The target's own table also reflects the commands that its operator has disabled.

@@ -35,8 +35,9 @@ export const importErrors = {
     what: "the source uses an encoding that this version cannot read",
     kept: "the source was not changed, and the target keeps the keys that were already imported",
     todo:
-      "import from the running server with --method scan --flush, which reads such keys with " +
-      "ordinary commands. Load a file into a server first, which also shows if it is corrupted",
+      "import from the running server with --method scan --flush, which copies such keys with " +
+      "ordinary commands if that loses nothing, and otherwise lists them. Load a file into a " +
+      "server first, which also shows if it is corrupted",
   },
   IMPORT_CHECK_FAILED: {
     retryable: false,

@@ -10,10 +10,11 @@ import { RdbReader } from "../../state/commands/rdb/strings.ts";
 import { collectionKind, isCollection, type Typed } from "./chunks.ts";
 import { countOf } from "./extent.ts";
 import { corrupted, type PartReader, type RdbInput } from "./input.ts";
-import { newerType } from "./newer.ts";
+import { isCompactHashType, newerType } from "./newer.ts";
 
 const moduleType = rdbType.module;
 const arrayType = 28;
+const dragonflyJsonType = 30;
 
 /** The first byte of a payload whose key has module data attached. */
 const attachedMark = 243;
@@ -25,6 +26,32 @@ export function isForeignPayload(payload: Buffer | undefined): boolean {
 
 /** The data types under which the search modules of Redis and Valkey store their definitions. */
 export const searchModules = ["ft_index0", "Vk-Search"];
+
+/** By the name that TYPE replies with, which is also the name of a module's type in RDB data. */
+const typeWords: ReadonlyMap<string, string> = new Map([
+  ["string", "a string"],
+  ["list", "a list"],
+  ["set", "a set"],
+  ["zset", "a sorted set"],
+  ["hash", "a hash"],
+  ["stream", "a stream"],
+  ["array", "an array"],
+  ["vectorset", "a vector set"],
+  ["MBbloom--", "a Bloom filter"],
+  ["bloomfltr", "a Bloom filter"],
+  ["MBbloomCF", "a cuckoo filter"],
+  ["CMSk-TYPE", "a count-min sketch"],
+  ["TopK-TYPE", "a top-k list"],
+  ["TDIS-TYPE", "a t-digest"],
+  ["TSDB-TYPE", "a time series"],
+  ["graphdata", "a graph"],
+  ["graphmeta", "a part of a graph"],
+  ["trietype0", "a dictionary of search suggestions"],
+]);
+
+/** Names a type for a message. @param name - The reply to TYPE, or the type of a module. */
+export const typeNameInWords = (name: string): string =>
+  typeWords.get(name) ?? `a value of the module type ${name.replace(/[^\w-]/g, "?").slice(0, 20)}`;
 
 const characters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 const length = 9;
@@ -106,7 +133,7 @@ const foreignTypes: Readonly<
   6: { name: "a value of a module from a release candidate of Redis 4.0" },
   [moduleType]: { name: "a value of a module" },
   [arrayType]: { name: "an array", pass: passArray },
-  30: {
+  [dragonflyJsonType]: {
     name: "a JSON document of Dragonfly",
     pass: (input) => input.read((reader) => skipItem(reader, string)),
   },
@@ -115,6 +142,7 @@ const foreignTypes: Readonly<
   33: { name: "a Bloom filter of Dragonfly" },
   34: { name: "a Bloom filter of Dragonfly" },
   64: { name: "a cron job of KeyDB", pass: passCronJob },
+  [attachedMark]: { name: "a value to which a module has attached data" },
 };
 
 /** True if the scanner can at least find the end of such a value. */
@@ -124,12 +152,19 @@ export function isSkippable(typed: Typed): boolean {
   return isStored || type === moduleType || type === arrayType;
 }
 
+/**
+ * For an encoding that the scanner cannot read, but that is known to hold nothing which ordinary
+ * commands do not show, the reply to TYPE. Null for all others: they may hold more, such as the
+ * expiries of a set's members.
+ */
+export function equivalentType(typed: Typed): string | null {
+  if (isCompactHashType(typed)) return "hash";
+  return newerType(typed) === null && typed.type === dragonflyJsonType ? "ReJSON-RL" : null;
+}
+
 /** Skips a value. @returns what it was, or null if its end cannot be found. */
 export async function skipForeign(input: RdbInput, type: number): Promise<string | null> {
-  if (type === moduleType) {
-    const name = await readModule(input);
-    return name === "vectorset" ? "a vector set" : `a value of the module ${name}`;
-  }
+  if (type === moduleType) return typeNameInWords(await readModule(input));
   const foreign = foreignTypes[type];
   if (foreign?.pass === undefined) return null;
   await foreign.pass(input);

@@ -147,13 +147,13 @@ test("rdb: search indexes are reported as left out", async () => {
 });
 
 test("rdb: values that cannot be stored are named, and skipped on request", async () => {
-  await expect(new Database().load(rdbFile(foreign, 14))).rejects.toThrow("module ReJSON-RL");
+  await expect(new Database().load(rdbFile(foreign, 14))).rejects.toThrow("module type ReJSON-RL");
   const found = new Database();
   found.skips = true;
   await found.load(rdbFile(foreign, 14), 3);
   expect(found.listed).toEqual([
     "left out: the state of the module ReJSON-RL",
-    'skipped: key "j" in database 0: a value of the module ReJSON-RL',
+    'skipped: key "j" in database 0: a value of the module type ReJSON-RL',
     'skipped: key "\\x0aa" in database 0: an array',
     'skipped: key "list" in database 16: a database above 15',
   ]);

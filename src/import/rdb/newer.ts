@@ -28,11 +28,14 @@ const lastKnown = (version: number) => (isOfValkey(version) ? valkey : redis);
 /** The import cannot even skip such an item, because it does not know where the item ends. */
 export const unreadable = (detail: string) => new StrongroomError("IMPORT_FORMAT_UNKNOWN", detail);
 
+/** True for a hash whose field names are in a shared template. It holds nothing but its fields. */
+export const isCompactHashType = ({ type, version }: Typed): boolean =>
+  version > redis.version && !isOfValkey(version) && compactHashTypes.includes(type);
+
 /** Describes a type that a newer server has added. Null for all other types. */
 export function newerType({ type, version }: Typed): string | null {
   if (isKnownVersion(version) || type <= lastKnown(version).typeMax) return null;
-  if (!isOfValkey(version) && compactHashTypes.includes(type))
-    return `a compact hash of Redis 8.10, type ${type}`;
+  if (isCompactHashType({ type, version })) return `a compact hash of Redis 8.10, type ${type}`;
   return `a value of type ${type} in RDB version ${version}`;
 }
 
@@ -43,7 +46,7 @@ export function unknownOpcode(code: number, version: number): string {
 }
 
 /** Like `newerType`, for the payload of DUMP or RESTORE. */
-export function newerTypeIn(payload: Buffer): string | null {
+function newerTypeIn(payload: Buffer): string | null {
   if (payload.length <= footerBytes) return null;
   return newerType({ type: payload[0], version: versionIn(payload) });
 }

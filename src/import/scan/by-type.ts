@@ -28,6 +28,9 @@ const plainString = (value: Buffer): Buffer[] => [encodeLength(value.length), va
 /** The key was deleted or replaced while it was being read. */
 export class KeyChanged extends Error {}
 
+/** The value has more than the target could store. The message names its kind. */
+export class Unstorable extends Error {}
+
 /** Runs a read of the key. @throws KeyChanged, IMPORT_SOURCE_FAILED. */
 export async function ask(source: ScanSource, ...words: Word[]): Promise<Value> {
   const [reply] = await source.client.exchange([words]);
@@ -92,10 +95,22 @@ function readList(source: ScanSource, key: Buffer): Promise<RdbValue> {
   return collect(rdbType.list, pages(), (elements) => elements.flatMap(plainString));
 }
 
-const readSet = (source: ScanSource, key: Buffer): Promise<RdbValue> =>
-  collect(rdbType.set, scanRows(source, "SSCAN", key, 1), (rows) =>
-    rows.flat().flatMap(plainString),
-  );
+/** @throws Unstorable if a member has an expiry, without which it would stay forever. */
+function readSet(source: ScanSource, key: Buffer): Promise<RdbValue> {
+  async function* pages() {
+    for await (const rows of scanRows(source, "SSCAN", key, 1)) {
+      if (rows.length === 0) continue;
+      const members = rows.flat();
+      const reply = await source.memberExpiries(key, members);
+      if (reply instanceof ReplyError && reply.code === "WRONGTYPE") throw new KeyChanged();
+      const times = source.checked("SPEXPIRETIME", reply) as number[];
+      if (times.some((time) => time >= 0)) throw new Unstorable("a set with expiring members");
+      // -2 marks a member that has just expired or was deleted.
+      yield members.filter((_, n) => times[n] !== -2);
+    }
+  }
+  return collect(rdbType.set, pages(), (members) => members.flatMap(plainString));
+}
 
 function readSortedSet(source: ScanSource, key: Buffer): Promise<RdbValue> {
   const encode = ([member, text]: Buffer[]): Buffer[] => {

@@ -24,6 +24,12 @@ export function fieldOf(reply: Value | undefined, name: string): Value | undefin
   return at < 0 ? undefined : items[at + 1];
 }
 
+/** True for Redis 8.12, which added SEXPIRE, and later versions. @param info - `INFO server`. */
+function expiresMembers(info: string): boolean {
+  const [, major = 0, minor = 0] = /^redis_version:(\d+)\.(\d+)/m.exec(info)?.map(Number) ?? [];
+  return major > 8 || (major === 8 && minor >= 12);
+}
+
 /** The keys of the selected database. A key may occur twice. @throws the client's errors. */
 export async function* scanKeys(client: RedisClient): AsyncGenerator<Buffer[]> {
   let cursor = "0";
@@ -41,6 +47,7 @@ export class ScanSource {
   selected = 0;
   private readonly hidden = new Set<string>();
   private hasFieldExpiries: Promise<boolean> | undefined;
+  private mayHaveMemberExpiries: Promise<boolean> | undefined;
 
   private constructor(client: RedisClient) {
     this.client = client;
@@ -113,11 +120,26 @@ export class ScanSource {
       ["HPEXPIRETIME", key, "FIELDS", `${fields.length}`, ...fields],
     ]);
     if (replies !== null) return replies[0];
-    this.hasFieldExpiries ??= this.info("keyspace").then((info) =>
-      /(subexpiry|volatile_items)=[1-9]/.test(info),
-    );
+    this.hasFieldExpiries ??= this.hasElementExpiries();
     if (!(await this.hasFieldExpiries)) return [];
     throw sideError("source", "it has hash fields with an expiry, but refuses HPEXPIRETIME");
+  }
+
+  /** The reply to SPEXPIRETIME. It is empty if no member of a set on the server has an expiry. */
+  async memberExpiries(key: Buffer, members: readonly Buffer[]): Promise<Value> {
+    const replies = await this.optional([
+      ["SPEXPIRETIME", key, "MEMBERS", `${members.length}`, ...members],
+    ]);
+    if (replies !== null) return replies[0];
+    this.mayHaveMemberExpiries ??= this.info("server").then(
+      (info) => expiresMembers(info) && this.hasElementExpiries(),
+    );
+    if (!(await this.mayHaveMemberExpiries)) return [];
+    throw sideError("source", "it may have set members with an expiry, but refuses SPEXPIRETIME");
+  }
+
+  private async hasElementExpiries(): Promise<boolean> {
+    return /(subexpiry|volatile_items)=[1-9]/.test(await this.info("keyspace"));
   }
 
   /** The source code of all function libraries. Null if it has some but does not show them. */

@@ -1,18 +1,22 @@
 /**
  * Reads keys with DUMP and PEXPIRETIME, and returns them as RDB data. It asks for their sizes
  * first, which bounds the memory of both sides.
+ *
+ * Hazard: a value in an unknown encoding may hold more than the commands of its type show, and a
+ * comparison would overlook the same part. Such a key is therefore reported as unsupported.
  * @module
  */
 import { assert } from "../../base/assert.ts";
 import { ReplyError, type Value } from "../../resp/values.ts";
-import { isPayload } from "../../state/commands/rdb/payload.ts";
+import { isPayload, versionIn } from "../../state/commands/rdb/payload.ts";
 import { type Findings, keyText } from "../findings.ts";
-import { isSkippable } from "../rdb/foreign.ts";
+import type { Typed } from "../rdb/chunks.ts";
+import { equivalentType, isSkippable, typeInWords, typeNameInWords } from "../rdb/foreign.ts";
 import { corrupted, type RdbInput } from "../rdb/input.ts";
-import { newerTypeIn, withKnownVersion } from "../rdb/newer.ts";
+import { newerType, withKnownVersion } from "../rdb/newer.ts";
 import { inputOf, keyRecord, libraryRecord, type RdbValue, valueIn } from "../rdb/records.ts";
 import type { Shard } from "../shards.ts";
-import { KeyChanged, version as typedVersion, valueReaders } from "./by-type.ts";
+import { KeyChanged, version as typedVersion, Unstorable, valueReaders } from "./by-type.ts";
 import { isUnavailable, keyPagesOf, ScanSource } from "./source.ts";
 import { readStream } from "./stream-by-type.ts";
 
@@ -38,6 +42,14 @@ const lengthCommands: Readonly<Record<string, string>> = {
 
 /** An error or an invalid reply counts as 0. */
 const sizeIn = (reply: Value): number => Math.max(0, Number(reply) || 0);
+
+/** @param name - The reply to TYPE. */
+function encodingInWords(name: string, encoding: Typed): string {
+  if (newerType(encoding) === null) return typeInWords(encoding);
+  const numbers = `type ${encoding.type} in RDB version ${encoding.version}`;
+  const example = name === "set" ? ", perhaps with expiring members" : "";
+  return `${typeNameInWords(name)} in a newer encoding (${numbers})${example}`;
+}
 
 interface SizedKey {
   readonly key: Buffer;
@@ -136,26 +148,35 @@ export class ValueSource {
     const dumped = this.source.checked("DUMP", reply) as Buffer | null;
     if (dumped === null) return null;
     const payload = withKnownVersion(dumped);
-    if (newerTypeIn(dumped) !== null || !isPayload(payload)) return this.readByType(database, key);
-    const value = valueIn(payload);
-    return isSkippable(value) ? value : this.readByType(database, key);
+    // A service whose DUMP has a format of its own reveals no more than one that hides DUMP.
+    if (!isPayload(payload)) return this.readByType(database, key);
+    const encoding = { type: dumped[0], version: versionIn(dumped) };
+    if (newerType(encoding) === null && isSkippable(encoding)) return valueIn(payload);
+    return this.readByType(database, key, encoding);
   }
 
-  private async readByType(database: number, key: Buffer): Promise<RdbValue | null> {
+  /** @param unread - The encoding in the key's DUMP payload, if the scanner cannot read it. */
+  private async readByType(
+    database: number,
+    key: Buffer,
+    unread?: Typed,
+  ): Promise<RdbValue | null> {
     const { source, findings } = this;
     const place = { key, database };
     const type = String(await source.client.call("TYPE", key));
     const lose = () => findings.alters(`left out: ${keyText(place)}: the ids of XADD with IDMP`);
+    if (type === "none") return null;
     try {
+      if (unread !== undefined && equivalentType(unread) !== type)
+        throw new Unstorable(encodingInWords(type, unread));
       if (type === "stream") return await readStream(source, key, lose);
       if (Object.hasOwn(valueReaders, type)) return await valueReaders[type](source, key);
+      throw new Unstorable(typeNameInWords(type));
     } catch (error) {
-      if (error instanceof KeyChanged) return null;
-      throw error;
+      if (error instanceof Unstorable) findings.unsupported(error.message, place);
+      else if (!(error instanceof KeyChanged)) throw error;
+      return null;
     }
-    const name = type.replace(/[^\w-]/g, "?").slice(0, 20);
-    if (type !== "none") findings.unsupported(`a value of the type ${name}`, place);
-    return null;
   }
 
   /** Milliseconds since 1970; -1 for a key without an expiry, and -2 for an absent key. */
