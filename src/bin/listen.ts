@@ -153,7 +153,7 @@ export async function listen(
     cluster,
     commands,
     configure: (redis) => setParameters(redis, settings, stored.overruled.names, logger),
-    settings: { ...options, clientsMax: clients },
+    settings: { ...options, clientsMax: clients, oldFiles: hooks.oldFiles },
     ...(settings.port === 0 ? {} : { port: settings.port }),
     ...(settings.unixsocket === undefined ? {} : { unixSocket: settings.unixsocket }),
     ...(settings["tls-port"] === 0 ? {} : { tlsPort: settings["tls-port"] }),

@@ -18,6 +18,7 @@ const labels: Readonly<Record<RiskName, readonly [fact: string, risk: string]>> 
   "plaintext-in-etcd": ["No migration has left plaintext in etcd", "plaintext left in etcd"],
   "erased-in-etcd": ["No current KEK opens erased data in etcd", "erased data left in etcd"],
   "visible-structure": ["The files hide their structure", "files that show their structure"],
+  "redis-files": ["Redis has left no plaintext files behind", "plaintext files left by Redis"],
   swap: ["No node can be swapped to an unencrypted disk", "unencrypted swap space"],
   "no-password": ["Clients must authenticate", "access without a password"],
   "user-without-password": ["Every other user has a password", "another user without a password"],

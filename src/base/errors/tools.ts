@@ -75,6 +75,14 @@ export const toolErrors = {
       "correct the file or its path; it must exist (it may be empty) outside the data directory, " +
       "and ACL SAVE must be able to write to its directory",
   },
+  REDIS_FILES_OUTDATED: {
+    retryable: false,
+    what: "the node does not update Redis's old files, so a copy of them is not a backup",
+    kept: "all acknowledged writes are on disk, in the node's own encrypted files",
+    todo:
+      "run `strongroom import PATH` if you have not imported them yet, and then delete them, " +
+      "because they are plaintext. Replace any job that copies them with --backup",
+  },
   KEYGEN_FAILED: {
     retryable: false,
     what: "the key file could not be created",

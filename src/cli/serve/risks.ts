@@ -440,7 +440,7 @@ function connectionRisks(settings: Settings): Found {
 
 /**
  * All risks that the operator has not accepted.
- * @param placement - The result of `placementRisks`.
+ * @param placement - The result of `placementRisks`, and the risks of `RedisFiles`.
  */
 export function risksOf(settings: Settings, placement: readonly Risk[], facts: RiskFacts): Risk[] {
   const found = [

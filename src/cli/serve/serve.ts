@@ -13,13 +13,15 @@ import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { withTimeout } from "../../base/timeout.ts";
 import { restoreModes } from "../../platform/disk/group-volume.ts";
 import { pathError } from "../../platform/disk/path-errors.ts";
+import { holdsFiles } from "../../platform/objects/directory.ts";
 import { memoryBytes } from "../../platform/process/memory.ts";
-import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
+import { keepAliveScheduler, systemScheduler } from "../../platform/process/scheduler.ts";
 import { holdsData } from "../../replica/api/data-directory.ts";
 import type { QueueOperations } from "../../replica/api/queue-api.ts";
 import type { CommandMetrics } from "../../replica/metrics.ts";
 import type { AdminBackend } from "../../servers/admin/backend.ts";
 import type { Risk } from "../../servers/admin/doctor/risks.ts";
+import type { OldFiles } from "../../servers/redis/old-files.ts";
 import type { RedisServer } from "../../servers/redis/server/server.ts";
 import type { CliContext } from "../context.ts";
 import { defaultKeyFile } from "../key-file.ts";
@@ -30,6 +32,7 @@ import { noteFailedStart, noteStart, noteStop, openAudit } from "./audit.ts";
 import { banner, newKeyAdvice, waitingLines } from "./banner.ts";
 import { type Logger, loggableFields } from "./logger.ts";
 import { StartProgress } from "./progress.ts";
+import { RedisFiles } from "./redis-files.ts";
 import { Reload, type Reloadable, settingsNeedingRestart, withEarlierSecrets } from "./reload.ts";
 import { placementRisks, riskFacts, risksOf } from "./risks.ts";
 import type { StopReason, StopRequest } from "./stop.ts";
@@ -65,6 +68,7 @@ export interface Listening {
 export interface ListenHooks {
   readonly logger: Logger;
   readonly audit: Audit;
+  readonly oldFiles: OldFiles;
   readonly onCertificate: (pem: string) => void;
   /** Reads the settings again. @throws if they are invalid. */
   reread(): Settings;
@@ -134,7 +138,9 @@ function rereadSettings(context: CliContext, request: ServeRequest): Settings {
  */
 function logSerious(risks: readonly Risk[], logger: Logger): number {
   const serious = risks.filter(({ level }) => level !== "advisory");
-  for (const { name, what, todo } of serious) logger.warn({ risk: name }, `${what}: ${todo}`);
+  // `RedisFiles` logs its own risk, with the paths.
+  for (const { name, what, todo } of serious)
+    if (name !== "redis-files") logger.warn({ risk: name }, `${what}: ${todo}`);
   return serious.length;
 }
 
@@ -185,6 +191,13 @@ async function openWithAdminPort<Node extends ServedNode>(
   return { node, admin: await opened(), certificates };
 }
 
+function watchRedisFiles({ settings, logger }: Starting, closers: Close[]): RedisFiles {
+  const files = new RedisFiles(settings, { holdsFiles, scheduler: systemScheduler, logger });
+  closers.push(() => files.close());
+  void files.watch();
+  return files;
+}
+
 /** Opens all components. Each one adds its `close` to `closers`. */
 async function start<Node extends ServedNode>(
   context: CliContext,
@@ -199,6 +212,7 @@ async function start<Node extends ServedNode>(
   const created = settings.etcd.length === 0 && isNew(context, dataDir);
   const reload = new Reload(() => rereadSettings(context, request), logger);
   parts.onHangup?.(() => reload.request());
+  const oldFiles = watchRedisFiles(request, closers);
   const { node, admin, certificates } = await openWithAdminPort(context, parts, request, closers);
   const status = await node.status();
   if (!status.encryption)
@@ -211,7 +225,8 @@ async function start<Node extends ServedNode>(
   const queues = () => listening?.queues ?? null;
   const redis = () => listening?.redis ?? null;
   let placement = await placementRisks(context, settings);
-  const risks = () => risksOf(settings, placement, riskFacts(context, node, listening));
+  const facts = () => riskFacts(context, node, listening);
+  const risks = () => risksOf(settings, [...placement, ...oldFiles.risks], facts());
   const isStopping = () => request.stop.reason !== null;
   admin.attach({ backend: node, listens, isStopping, commands, queues, redis, risks });
   if (status.state === "waiting") {
@@ -221,7 +236,13 @@ async function start<Node extends ServedNode>(
     for (const line of waitingLines(request.version, status)) context.out(line);
   }
   await node.joined;
-  const hooks = { logger, audit, onCertificate: admin.noteCertificate, reread: request.reread };
+  const hooks = {
+    logger,
+    audit,
+    oldFiles,
+    onCertificate: admin.noteCertificate,
+    reread: request.reread,
+  };
   const opened = await parts.listen(node, settings, hooks);
   listening = opened;
   closers.push(() => opened.close());

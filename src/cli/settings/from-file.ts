@@ -53,6 +53,8 @@ export const directives: ReadonlySet<string> = new Set([
 
 /** Redis resolves these paths relative to `dir`. */
 const paths = ["aclfile", "unixsocket", ...renamed.values()];
+/** The lines that show that Redis has kept its data in files. */
+const persistence = /^(save|appendonly|dbfilename|appendfilename|appenddirname)$/;
 const includeDepthMax = 16;
 
 const sha256 = (bytes: string): string =>
@@ -66,6 +68,15 @@ function ruleOf(word: string, origin: Origin): string {
   if (word === "" || (/^\(.*\)$/.test(word) ? /[\n\r]/ : /[ \t\n\r]/).test(word))
     throw invalid(origin, "user: only passwords and selectors may be empty or contain spaces");
   return word;
+}
+
+/** Where a Redis server with the same configuration keeps its data. */
+export interface RedisFileNames {
+  /** Null if nothing indicates that the configuration comes from Redis. */
+  readonly directory: string | null;
+  readonly rdb: string;
+  readonly aof: string;
+  readonly aofDirectory: string;
 }
 
 export class FileSettings {
@@ -84,6 +95,7 @@ export class FileSettings {
   fsync: { readonly text: string; readonly origin: Origin } | undefined;
   /** The `dir` line. */
   directory: { readonly path: string; readonly origin: Origin } | undefined;
+  private readonly persistenceLines = new Map<string, string>();
   private readonly include: Include;
 
   /**
@@ -110,6 +122,17 @@ export class FileSettings {
     // Redis's files are plaintext, so the data gets its own directory.
     if (this.given.has("data-dir")) this.withoutEffect.push({ name: "dir", origin });
     else this.given.set("data-dir", { texts: [this.located("data")], origin });
+  }
+
+  get redisFiles(): RedisFileNames {
+    const lines = this.persistenceLines;
+    return {
+      // Without a `dir` line, Redis uses its working directory.
+      directory: this.directory?.path ?? (lines.size > 0 ? "." : null),
+      rdb: lines.get("dbfilename") || "dump.rdb",
+      aof: lines.get("appendfilename") || "appendonly.aof",
+      aofDirectory: lines.get("appenddirname") || "appendonlydir",
+    };
   }
 
   /** As in Redis, the passwords in the `user default` line replace the one from `requirepass`. */
@@ -208,6 +231,7 @@ export class FileSettings {
     const meaning = meaningOf(given, words);
     if (meaning === null) throw invalid(origin, "unknown setting");
     if (meaning.use === "refused") throw invalid(origin, `${given}: ${meaning.why}`);
+    if (persistence.test(given)) this.persistenceLines.set(given, textOf(words[0] ?? ""));
     if (meaning.use === "inert" || meaning.use === "ignored")
       this.withoutEffect.push({ name: given, origin });
     if (!("text" in meaning)) return;

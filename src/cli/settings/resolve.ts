@@ -24,6 +24,7 @@ import {
   type Given,
   type Include,
   type Place,
+  type RedisFileNames,
   settingText,
 } from "./from-file.ts";
 import { invalid, type Origin, parseList, parseSetting } from "./parse.ts";
@@ -51,6 +52,7 @@ export interface FromFile {
    */
   readonly passwordDigest: string | undefined;
   readonly withoutEffect: readonly Place[];
+  readonly redisFiles: RedisFileNames;
 }
 
 export type Settings = SettingValues & { readonly file: FromFile };
@@ -151,6 +153,7 @@ function restOf(file: FileSettings, name: string, used: Origins, fsync: unknown)
     renames: file.renames,
     passwordDigest: used.has("requirepass") ? undefined : file.password?.digest,
     withoutEffect,
+    redisFiles: file.redisFiles,
   };
 }
 

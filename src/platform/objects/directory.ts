@@ -444,6 +444,19 @@ export function locateDirectory(given: string, ms: number): Promise<Place> {
   }).catch(() => ({ path: url, device: undefined }));
 }
 
+/**
+ * True if the path is a file, or a directory with an entry whose name has this prefix. It waits as
+ * long as the file system does, but leaves threads for the log.
+ * @throws the file system's error, unless the path does not exist.
+ */
+export async function holdsFiles(path: string, prefix: string, signal: AbortSignal) {
+  using _turn = await takeTurn(signal);
+  const status = await unless(["ENOENT", "ENOTDIR"], fs.stat(path), null);
+  if (status?.isDirectory() !== true) return status !== null;
+  const names = await unless(["ENOENT"], fs.readdir(path), []);
+  return names.some((name) => name.startsWith(prefix));
+}
+
 function failureOf(error: unknown, root: string): unknown {
   const { code, path, syscall } = Object(error) as NodeJS.ErrnoException;
   if (syscall === undefined || code === undefined) return error;

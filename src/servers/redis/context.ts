@@ -30,6 +30,7 @@ import type {
 import type { Engine, QueuedCommand, WaitEnd, WatchToken, WriteOutcome } from "./engine-api.ts";
 import type { Host } from "./host.ts";
 import type { Latency } from "./latency.ts";
+import type { OldFiles } from "./old-files.ts";
 import type { OutputLimits } from "./output-limits.ts";
 
 /** A transaction between MULTI and EXEC. */
@@ -582,6 +583,7 @@ export interface ServerContext {
   readonly aclLog: AclLog;
   /** The file for ACL SAVE and ACL LOAD, or null if there is none. */
   readonly aclFile: AclFile | null;
+  readonly oldFiles: OldFiles | null;
   readonly entryOf: ReadonlyMap<CommandSpec, TableEntry>;
   /** CONFIG RESETSTAT. */
   resetStats(): void;

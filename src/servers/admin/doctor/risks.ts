@@ -15,6 +15,7 @@ export const riskAreas = {
   "plaintext-in-etcd": "encryption",
   "erased-in-etcd": "encryption",
   "visible-structure": "encryption",
+  "redis-files": "encryption",
   swap: "encryption",
   "no-password": "access",
   "user-without-password": "access",

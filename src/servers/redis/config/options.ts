@@ -5,6 +5,7 @@
 
 import type { CommandRenames } from "../../../state/commands/renames.ts";
 import type { AclFile } from "../acl-file.ts";
+import type { OldFiles } from "../old-files.ts";
 
 /** The parameters for the TLS files, and their names in `TlsFiles`. */
 export const tlsParameters: ReadonlyMap<string, "cert" | "key" | "ca"> = new Map([
@@ -61,6 +62,7 @@ export interface ServerOptions {
   /** True if the configuration sets a password, which CONFIG REWRITE then keeps current. */
   readonly hasStartPassword?: boolean;
   readonly aclFile?: AclFile;
+  readonly oldFiles?: OldFiles;
   readonly renames?: CommandRenames;
   readonly configFile?: ConfigFile;
   /**

@@ -55,6 +55,7 @@ import type { Host } from "../host.ts";
 import { Latency } from "../latency.ts";
 import { showCommand } from "../monitor/monitor.ts";
 import { noteSlow } from "../monitor/slowlog.ts";
+import type { OldFiles } from "../old-files.ts";
 import { OutputLimits, TotalOutput } from "../output-limits.ts";
 import { PipelinePrefetch } from "../pipeline-prefetch.ts";
 import { ReadLatency } from "../read-latency.ts";
@@ -144,6 +145,7 @@ export class RedisServer implements ConnectionServer {
   readonly tracking: ClientTracking;
   readonly aclLog = new AclLog(entryIds(this));
   readonly aclFile: AclFile | null;
+  readonly oldFiles: OldFiles | null;
   readonly replicas = { countMin: 0, lagMax: 10 };
   readonly rates = { commands: 0, inputBytes: 0, outputBytes: 0 };
 
@@ -203,6 +205,7 @@ export class RedisServer implements ConnectionServer {
     this.limits.queryBytesMax = Math.min(this.limits.queryBytesMax, temporaryMax);
     this.limits.totalBytesMax = temporaryMax;
     this.aclFile = options.settings.aclFile ?? null;
+    this.oldFiles = options.settings.oldFiles ?? null;
     this.pause = new ClientPause(options.host, () => this.setActiveExpiry(this.expires));
     const ownCommands = isSentinel ? sentinelPortCommands : serverCommands;
     this.table = makeTable(options.commands, ownCommands, options.settings.renames);

@@ -4,6 +4,7 @@
  * @module
  */
 import { command } from "../define.ts";
+import { requireNoOldFiles } from "./flush.ts";
 
 export const bgrewriteaof = command({
   name: "bgrewriteaof",
@@ -14,6 +15,7 @@ export const bgrewriteaof = command({
   run: ({ server, reply }) => {
     // A failed flush raises its own alarm.
     if (!server.engine.checkpointing) server.engine.checkpoint().catch(() => {});
+    requireNoOldFiles(server);
     reply.simple("Background append only file rewriting started");
   },
 });

@@ -6,6 +6,7 @@
 import { syntaxError } from "../../../../state/commands/errors.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
 import { command } from "../define.ts";
+import { requireNoCheckpoint, requireNoOldFiles } from "./flush.ts";
 
 const nothingToCancel = "ERR Background saving is currently not in progress or scheduled";
 const cannotCancel = "ERR Background saving cannot be cancelled. It does not block clients";
@@ -21,10 +22,10 @@ export const bgsave = command({
     if (args.count === 1 && args.is(0, "cancel"))
       throw new CommandError(server.engine.checkpointing ? cannotCancel : nothingToCancel);
     if (args.count > 1 || (args.count === 1 && !args.is(0, "schedule"))) throw syntaxError();
-    if (server.engine.checkpointing)
-      throw new CommandError("ERR Background save already in progress");
+    requireNoCheckpoint(server);
     // A failed flush raises its own alarm.
     server.engine.checkpoint().catch(() => {});
+    requireNoOldFiles(server);
     reply.simple("Background saving started");
   },
 });

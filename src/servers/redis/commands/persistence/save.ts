@@ -3,8 +3,8 @@
  * SAVE is not needed for durability, because the log contains these changes.
  * @module
  */
-import { CommandError } from "../../../../state/keyspace/errors.ts";
 import { command } from "../define.ts";
+import { requireNoCheckpoint, requireNoOldFiles } from "./flush.ts";
 
 export const save = command({
   name: "save",
@@ -14,9 +14,9 @@ export const save = command({
   summary: "Writes all applied changes to the store, then replies",
   complexity: "O(changes that are not in the store)",
   run: async ({ server, reply }) => {
-    if (server.engine.checkpointing)
-      throw new CommandError("ERR Background save already in progress");
+    requireNoCheckpoint(server);
     await server.engine.checkpoint();
+    requireNoOldFiles(server);
     reply.ok();
   },
 });

@@ -85,7 +85,7 @@ function clientsSection(server: ServerContext): Field[] {
   ];
 }
 
-function persistenceSection({ engine }: ServerContext): Field[] {
+function persistenceSection({ engine, oldFiles }: ServerContext): Field[] {
   const { log, store, appliedIndex, durableIndex } = engine.status();
   const { flushes, lastTookMs, storeFails, logFails, diskFreeBytes } = engine.statistics.saves();
   return [
@@ -100,7 +100,7 @@ function persistenceSection({ engine }: ServerContext): Field[] {
     ["rdb_changes_since_last_save", Math.max(appliedIndex - durableIndex, 0)],
     ["rdb_bgsave_in_progress", engine.checkpointing ? 1 : 0],
     ["rdb_last_save_time", Math.floor(engine.lastCheckpointMs / 1000)],
-    ["rdb_last_bgsave_status", storeFails ? "err" : "ok"],
+    ["rdb_last_bgsave_status", storeFails || oldFiles?.hasFailedSave ? "err" : "ok"],
     ["rdb_last_bgsave_time_sec", Math.floor(lastTookMs / 1000)],
     ["rdb_current_bgsave_time_sec", -1],
     ["rdb_saves", flushes],

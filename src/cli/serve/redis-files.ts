@@ -1,0 +1,120 @@
+/**
+ * Watches for the files that Redis has left in its `dir`. They hold the data in plaintext, and the
+ * node never updates them, so a backup job that sends BGSAVE and copies dump.rdb would keep
+ * succeeding with the data from before the move.
+ *
+ * Hazard: `dir` may be on a volume that hangs. Nothing waits for the search, and only one call is
+ * pending at a time, so that it occupies at most one thread.
+ * @module
+ */
+import { basename, resolve } from "node:path";
+import { StrongroomError } from "../../base/errors.ts";
+import type { Scheduler } from "../../base/ports.ts";
+import type { Risk } from "../../servers/admin/doctor/risks.ts";
+import type { OldFiles } from "../../servers/redis/old-files.ts";
+import type { Settings } from "../settings/resolve.ts";
+import { type Logger, loggableFields } from "./logger.ts";
+
+const pauseMs = 10_000;
+/** While there are files, so that SAVE works again soon after they have been deleted. */
+const foundPauseMs = 1000;
+
+interface WatchDeps {
+  /** See `holdsFiles`. */
+  readonly holdsFiles: (path: string, prefix: string, signal: AbortSignal) => Promise<boolean>;
+  readonly scheduler: Scheduler;
+  readonly logger: Pick<Logger, "warn">;
+}
+
+type WatchSettings = Pick<Settings, "data-dir" | "accept-risk" | "file">;
+
+/** @param paths - The first one is named in the command. */
+function riskOf(paths: readonly string[]): Risk {
+  return {
+    name: "redis-files",
+    level: "serious",
+    what:
+      `Redis's plaintext files still exist (${paths.join(", ")}). The node neither loads nor ` +
+      "updates them, so a job that copies them makes no backup",
+    todo:
+      `unless you have imported them, run \`strongroom import ${paths[0]}\`. Then delete them, ` +
+      "and replace that job with --backup",
+  };
+}
+
+export class RedisFiles implements OldFiles {
+  hasFailedSave = false;
+  private readonly settings: WatchSettings;
+  private readonly deps: WatchDeps;
+  /** Append-only files come first, because they are newer than a dump, and Redis prefers them. */
+  private readonly candidates: readonly string[];
+  private readonly ending = new AbortController();
+  private found: readonly string[] = [];
+  private hasWarned = false;
+
+  constructor(settings: WatchSettings, deps: WatchDeps) {
+    const { directory, aofDirectory, aof, rdb } = settings.file.redisFiles;
+    // A job may also ask for the place with CONFIG GET dir, which names the data directory.
+    const folders = [...(directory === null ? [] : [directory]), settings["data-dir"]];
+    const paths = folders.flatMap((one) => [aofDirectory, aof, rdb].map((n) => resolve(one, n)));
+    this.settings = settings;
+    this.deps = deps;
+    this.candidates = [...new Set(paths)];
+  }
+
+  /** The read token shows risks, so this one has no paths. The log has them. */
+  get risks(): Risk[] {
+    return this.found.length === 0 ? [] : [riskOf(this.found.map((one) => `DIR/${basename(one)}`))];
+  }
+
+  failSave(): StrongroomError | null {
+    if (this.found.length === 0) return null;
+    this.hasFailedSave = true;
+    return new StrongroomError("REDIS_FILES_OUTDATED", this.found.join(", "));
+  }
+
+  /** Searches again and again, until `close`. */
+  async watch(): Promise<void> {
+    const { signal } = this.ending;
+    try {
+      for (;;) {
+        await this.search();
+        await this.deps.scheduler.delay(this.found.length > 0 ? foundPauseMs : pauseMs, signal);
+      }
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    }
+  }
+
+  close(): void {
+    this.ending.abort();
+  }
+
+  private async search(): Promise<void> {
+    const found: string[] = [];
+    for (const path of this.candidates) if (await this.exists(path)) found.push(path);
+    const isNew = found.some((path) => !this.found.includes(path));
+    this.found = found;
+    this.hasFailedSave &&= found.length > 0;
+    if (!isNew || this.settings["accept-risk"].includes("redis-files")) return;
+    const { name, what, todo } = riskOf(found);
+    this.deps.logger.warn({ risk: name }, `${what}: ${todo}`);
+  }
+
+  /** If the path cannot be examined, the previous answer stands. */
+  private async exists(path: string): Promise<boolean> {
+    const { holdsFiles, logger } = this.deps;
+    try {
+      return await holdsFiles(path, this.settings.file.redisFiles.aof, this.ending.signal);
+    } catch (error) {
+      if (!this.hasWarned)
+        logger.warn(
+          { path, ...loggableFields(error) },
+          "could not check whether Redis has left plaintext files in its directory. The node " +
+            "does not need them: delete any that remain, and any backup job that copies them",
+        );
+      this.hasWarned = true;
+      return this.found.includes(path);
+    }
+  }
+}
