@@ -55,7 +55,7 @@ function ask(port: number, command: string, timeoutMs = 1000): Promise<string> {
 async function untilReady(nodes: readonly NodeDirectories[]): Promise<void> {
   let reason: string | null = null;
   const isReady = async (): Promise<boolean> => {
-    reason = await whyNotReady(nodes);
+    reason = await whyNotReady(nodes.filter((node) => !supervisor.removed.has(node)));
     return stopping || reason === null;
   };
   while (!(await waitUntil(keepAliveTime, { pollMs: retryMs, deadlineMs: reportMs }, isReady)))
@@ -138,7 +138,7 @@ const isNew = services.every((service) => !existsSync(service.dataDir));
 for (const service of services) void supervisor.run(service, options.restartAfterMs);
 if (layout.firstGroups === 1 && options.groups > 1) {
   await untilReady(services.slice(0, options.nodes));
-  await enableClusterMode(nodes[0]);
+  if (!supervisor.removed.has(services[0])) await enableClusterMode(nodes[0]);
 }
 await untilReady(services);
 await Promise.all(services.filter(({ leadsFirst }) => isNew && leadsFirst).map(promote));

@@ -37,6 +37,8 @@ interface Row {
 export class Services {
   private readonly directory: string;
   private readonly running = new Map<Service, ChildProcess>();
+  /** The nodes that have exited because their group was removed. They are not started again. */
+  readonly removed = new Set<object>();
   private readonly supervisor = new Supervisor();
 
   /** @param directory - For `cluster.json` and the logs. */
@@ -86,15 +88,30 @@ export class Services {
     return this.supervisor.keep(
       () => Math.max(restartMs, restartAfterMs),
       async () => {
+        if (this.removed.has(service)) return;
         const argv = await service.command();
-        if (!this.supervisor.stopping) await this.once(service, argv).ended;
+        if (this.supervisor.stopping) return;
+        const status = await this.once(service, argv).ended;
+        if (status !== 1 || !this.lastLineOf(service).startsWith("[GROUP_REMOVED]")) return;
+        console.error(`strongroom: ${service.name} has exited, because its group was removed`);
+        this.removed.add(service);
+        this.list();
       },
     );
   }
 
+  private logOf({ name }: Service): string {
+    return join(this.directory, `${name}.log`);
+  }
+
+  private lastLineOf(service: Service): string {
+    const log = readFileSync(this.logOf(service));
+    return log.toString("utf8", log.lastIndexOf("\n", -2) + 1);
+  }
+
   /** Starts a process for a service, and does not restart it. */
   private once(service: Service, argv: readonly string[]): Started {
-    const log = openSync(join(this.directory, `${service.name}.log`), "a");
+    const log = openSync(this.logOf(service), "a");
     const started = this.supervisor.start(service.kind, { argv, stdio: ["ignore", log, log] });
     closeSync(log);
     if (started.child.pid !== undefined) {

@@ -64,6 +64,7 @@ import { attractEtcdLeader } from "./machines/etcd-leader.ts";
 import { NodeMachines } from "./machines/machines.ts";
 import { acceptsWrites, peersOf, statusAt } from "./peer-status.ts";
 import { isDeparture } from "./recovery/leave-log.ts";
+import { confirmedRemoval } from "./removed-groups.ts";
 import { type GroupCalls, groupCallsOf, RemoteSide, slotCalls } from "./slots/group-calls.ts";
 import { SlotMigrations } from "./slots/slot-migrations.ts";
 import { LeaderSpread } from "./spread-leaders.ts";
@@ -182,6 +183,11 @@ export class Membership implements ClusterRole {
     peers.serve(this.slotMigrations, slotCalls);
     this.slotMigrations.addJobs(replica.jobs);
     addUsersCheck(replica, groups, (group) => this.slotsOf(group));
+    const asking = { everyMs: 1000, isDue: () => groups.directory?.isMarkedRemoved === true };
+    replica.jobs.whileServing("group-removal", asking, async () => {
+      const removal = await this.removal();
+      if (removal !== null) replica.node.revoked(removal);
+    });
     replica.jobs.whileServing("leader-spread", {}, () => this.spreadLeaders());
   }
 
@@ -320,6 +326,14 @@ export class Membership implements ClusterRole {
     };
     await withTimeout(scheduler, meetingMsMax, meet());
     addSetupJob(this.replica, groups);
+  }
+
+  /** GROUP_REMOVED if this node must exit. Null if no other group confirms that in time. */
+  async removal(): Promise<StrongroomError | null> {
+    const { cluster, scheduler } = this.replica.node;
+    if (cluster?.groups === undefined) return null;
+    const asking = confirmedRemoval(cluster.groups, (group) => this.slotsOf(group));
+    return withTimeout(scheduler, meetingMsMax, asking, () => null);
   }
 
   /** True if the replicated list of groups is up to date, and can be read now. */

@@ -71,6 +71,8 @@ test("remove group: a group with queues stays, also without slots", async () => 
   const { rows, deps } = cluster();
   rows.push(new Map(Object.entries({ owned: "none", queues: "yes" })));
   await expect(removeGroup(deps, 2, false)).rejects.toThrow("it has queues");
+  const running = { ...deps, running: [0, 1, 2] };
+  await expect(removeGroup(running, 2, true)).rejects.toThrow("it has queues");
   expect(rows[2].has("removed")).toBe(false);
 });
 

@@ -4,7 +4,7 @@
  * other group then permanently marks it as removed in its list. Each step is safe to repeat.
  * @module
  */
-import { StrongroomError } from "../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { difference, formatSlots, union } from "../base/slots.ts";
 import { listChanges, readGroupList } from "../state/keyspace/slots/group-list.ts";
 import {
@@ -43,10 +43,12 @@ function partnersOf(state: SlotState): number[] {
   return [...state.sources.filter(isOpen), ...target];
 }
 
+const hasQueues = "it has queues; see `strongroom queues list`";
+
 /** The reason why a group is still needed, or null if it can be removed. */
 function useOf(state: SlotState): string | null {
   if (state.owned.includes(1)) return `it owns the slots ${formatSlots(state.owned)}`;
-  if (state.rows.has(queuesRow)) return "it has queues; see `strongroom queues list`";
+  if (state.rows.has(queuesRow)) return hasQueues;
   if (partnersOf(state).length > 0) return "a slot migration is still in progress";
   return state.leftover.includes(1) ? "it is still deleting the keys of migrated slots" : null;
 }
@@ -60,6 +62,15 @@ async function refuseMigrations(side: Side): Promise<void> {
   if (later === null) return;
   await side.change([{ name: removedRow, from: "yes", to: "" }]);
   refuse(later);
+}
+
+/** A forced removal also ends any running nodes, after which nobody can read their queues. */
+async function requireNoQueues(side: Side): Promise<void> {
+  const state = await side.state().catch((error) => {
+    // Without a leader, the group is as lost as the operator says.
+    if (!isStrongroomError(error)) throw error;
+  });
+  if (state?.rows.has(queuesRow)) refuse(hasQueues);
 }
 
 /**
@@ -107,8 +118,8 @@ async function changeAll(sides: readonly Side[], changesOf: (state: SlotState) =
 }
 
 /**
- * @param force - Do not contact the group itself, because its nodes are gone. The other groups must
- *   still own all slots, unless there is an heir.
+ * @param force - Do not wait for the group itself, because its nodes are gone. The other groups
+ *   must still own all slots, unless there is an heir.
  * @param heir - The group that takes the remaining slots, without their keys.
  * @param alsoLost - Further groups that cannot take part. The last removal names the heir.
  * @throws GROUP_REMOVAL_REFUSED, SLOTS_GROUP_UNKNOWN, CLUSTER_NO_LEADER, PEER_UNREACHABLE, and the
@@ -144,7 +155,9 @@ export async function removeGroup(
   const listed = first.flatMap(({ rows }) => readGroupList(rows).get(group) ?? []);
   if (listed.length === 0) throw new StrongroomError("SLOTS_GROUP_UNKNOWN", `group ${group}`);
   requireAllKnown(first, [...deps.groups, group, ...alsoLost]);
-  if (!force && !listed.some(({ removed }) => removed)) await refuseMigrations(deps.sideOf(group));
+  const isRepeated = listed.some(({ removed }) => removed);
+  if (!force && !isRepeated) await refuseMigrations(deps.sideOf(group));
+  else if (!isRepeated && deps.running.includes(group)) await requireNoQueues(deps.sideOf(group));
   const states = await read();
   const isMigrating = states.some((state) => partnersOf(state).includes(group));
   if (isMigrating && (!force || deps.running.includes(group)))

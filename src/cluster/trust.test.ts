@@ -187,3 +187,12 @@ test("trust: the secret of a document that it only checks or refuses is zeroed",
   expect(await accepts(2)).toBe(false);
   expect(derive.mock.results.filter(({ value }) => value.some(Boolean))).toEqual([]);
 });
+
+test("trust: a removal is announced once, even for a group whose keys were never accepted", () => {
+  const { trust } = trusting();
+  const changed = vi.fn();
+  trust.onChange(changed);
+  for (const removed of [false, true, true])
+    trust.useList(new Map([[1, { cluster, floor: peerKey, removed }]]));
+  expect(changed).toHaveBeenCalledOnce();
+});

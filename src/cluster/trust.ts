@@ -141,7 +141,10 @@ export class ClusterTrust implements NodeTrust, GroupTrust {
 
   /** Adopts the replicated list, and drops the groups that contradict it. */
   useList(list: GroupList): void {
+    const removedBefore = this.removed.length;
     this.list = list;
+    // A group can connect to this node even if this node has never accepted that group's keys.
+    if (this.removed.length > removedBefore) for (const run of this.listeners) run();
     for (const [group, { cluster, floor }] of this.accepted) {
       const listed = list.get(group);
       const fits = listed?.cluster === cluster && listed.floor <= floor && !listed.removed;

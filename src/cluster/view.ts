@@ -303,8 +303,11 @@ export class MemberView implements ClusterMembership {
       );
     const all = this.groups?.all ?? [];
     const running = all.filter(({ members }) => members.some(({ alive }) => alive));
+    // The request may have come through a node of that group. This group's mark closes that
+    // connection, so it comes last, and the refusal then means that the removal is complete.
+    const { group: own } = this.root.place;
     const deps = {
-      groups: this.groupNumbers,
+      groups: [...this.groupNumbers.filter((one) => one !== own), own],
       running: running.map((one) => one.group),
       fence: (number: number) => this.fence(number, home),
       sideOf: (number: number) => this.slotsOf(number),

@@ -15,6 +15,7 @@ import { Membership } from "../cluster/membership.ts";
 import { PeerService, serviceCalls } from "../cluster/peer-service.ts";
 import { isDeparture } from "../cluster/recovery/leave-log.ts";
 import { type Entrance, Waiting } from "../cluster/recovery/waiting.ts";
+import { refusalOf } from "../cluster/removed-groups.ts";
 import { snapshotSecretOf } from "../cluster/snapshot/chunks.ts";
 import { fetchSnapshot, type Senders } from "../cluster/snapshot/fetch.ts";
 import { ReceivedFiles, receivedName } from "../cluster/snapshot/files.ts";
@@ -27,6 +28,7 @@ import { MemberView } from "../cluster/view.ts";
 import type { KeyringFileDocument } from "../control/document.ts";
 import { confirmReplayed } from "../control/reconcile.ts";
 import { folders, type GroupPlace, keyringGroup } from "../replica/api/data-directory.ts";
+import type { LocalPeer } from "../replica/api/peer-network.ts";
 import type { NodeContext, NodeSystem } from "../replica/node-context.ts";
 import type { Replica } from "../replica/replica.ts";
 import { scrubKeyringFile } from "../replica/scrubber.ts";
@@ -111,7 +113,8 @@ export class MemberOpening {
    * earlier call opened, and starts over if the log stops continuing the node's data in the
    * meantime.
    * @param open - Opens the keys and the group, and restores the state from the store.
-   * @throws The errors of `open`, `Waiting.entrance` and `Membership.join`, and NODE_ID_TAKEN.
+   * @throws The errors of `open`, `Waiting.entrance` and `Membership.join`; NODE_ID_TAKEN,
+   *   GROUP_REMOVED.
    */
   async enter(open: (place: GroupPlace) => Promise<Replica>): Promise<Joined> {
     const { system } = this;
@@ -242,7 +245,14 @@ export class MemberOpening {
     service.attach(replica, waiting);
     view.service = service;
     node.peers.serve(service, serviceCalls);
-    await node.peers.open({ nodeId: node.identity.id, keys: this.trust, snapshots: service }, view);
+    const local: Omit<LocalPeer, "answer"> = {
+      nodeId: node.identity.id,
+      group: view.groups?.own ?? 0,
+      keys: this.trust,
+      snapshots: service,
+      refusalOf: (caller) => refusalOf(view, this.trust.removed, caller),
+    };
+    await node.peers.open(local, view);
   }
 
   private async join(replica: Replica): Promise<Membership> {
@@ -271,6 +281,8 @@ export class MemberOpening {
     if (!this.hasJoined) await requireNoSuccessor(replica);
     if (membership.leads) await requireCurrentSoleVoter(replica);
     await membership.meetGroups();
+    const removal = this.hasJoined ? null : await membership.removal();
+    if (removal !== null) throw removal;
     this.hasJoined = true;
     view.joined(membership);
     return membership;

@@ -63,7 +63,7 @@ export interface NodeDeps {
   readonly audit?: Audit;
   /** Called when a client sends SHUTDOWN. */
   readonly shutdown?: () => Promise<void>;
-  /** Called when `lockWithoutKekMs` has passed without a KEK. It must close the node. */
+  /** See `NodeSystem.revoked`. It must close the node. */
   readonly revoked?: (error: StrongroomError) => void;
   /**
    * Called after an unexpected error in background work, which has halted the node. It must close

@@ -92,8 +92,8 @@ export interface NodeSystem {
   /** Called when a client sends SHUTDOWN. */
   readonly shutdown: () => Promise<void>;
   /**
-   * Called when no KEK has been able to unwrap the keys for too long. The host then closes the
-   * node.
+   * Called when no KEK has been able to unwrap the keys for too long, or when the node's group
+   * has been removed. The host then closes the node.
    */
   readonly revoked: (error: StrongroomError) => void;
   /** See `Replica.crashed`. Null if such an error ends the process. */

@@ -5,6 +5,7 @@
 // @module-tag etcd
 
 import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Cluster, Redis } from "ioredis";
 import { createCluster } from "redis";
@@ -333,7 +334,7 @@ test("groups: any node serves any queue, also while the leader of group 0 fails"
   await until(() => ask(far, "doctor", "--deep").then(Boolean, () => false));
 });
 
-test("groups: a group is removed only after its slots have moved to an equal one", async () => {
+test("groups: a group is removed once an equal one has its slots, and then exits", async () => {
   // Restarts change the order of the nodes, and a removed group still lists itself.
   const [asked] = cluster.nodes.filter(({ name }) => !/^group-1/.test(name));
   const run = (...words: string[]): Promise<string> => ask(asked, ...words).catch(String);
@@ -348,7 +349,16 @@ test("groups: a group is removed only after its slots have moved to an equal one
   expect(await run("remove-group", "1", "--force")).toMatch(/do not own all slots/);
   expect(await run(...move)).toMatch(/SLOTS_GROUPS_DIFFER.*ACL users and functions/);
   expect(await run(...move, "--force")).toMatch(/group 0 now owns/);
-  await until(async () => /has been removed/.test(await run("remove-group", "1")));
+  // The command also works through a node that it shuts out.
+  let output = "";
+  await until(async () => {
+    output = await ask(leader, "remove-group", "1").catch(String);
+    return !output.includes("GROUP_REMOVAL_REFUSED");
+  });
+  expect(output).toMatch(/^group 1 has been removed/m);
+  await until(() => cluster.nodes.every(({ name }) => !/^group-1/.test(name)));
+  const log = readFileSync(join(cluster.folder, `${leader.name}.log`), "utf8");
+  expect(log).toContain("[GROUP_REMOVED]");
   await until(async () => !/^ +1 /m.test(await run("slots")));
   expect(await run("move", "--from", "0", "--to", "1", "--count", "1")).toMatch(/GROUP_UNKNOWN/);
   expect(await run("remove-group", "1")).toMatch(/has been removed/);

@@ -272,7 +272,8 @@ export class Machine {
       throw new Finding("crash", `${this.name}: ${(error as Error).stack}`);
     if (process.isStopping) return;
     this.note(`start refused: ${error.message}`);
-    this.failed(process, "start refused", error.explain());
+    if (error.code === "GROUP_REMOVED" && this.group.isGivenUp) this.kill({ kind: "kept" });
+    else this.failed(process, "start refused", error.explain());
   }
 
   /** Starts a halted or refused node again. @throws Finding if nothing explains the failure. */

@@ -504,6 +504,14 @@ export const peerErrors = {
       "set the password in the group first, with CONFIG SET requirepass, or remove the setting; " +
       "then start this node again",
   },
+  GROUP_REMOVED: {
+    retryable: false,
+    what: "this node's group has been removed from the cluster",
+    kept: "its files were not deleted, but the cluster no longer uses them",
+    todo:
+      "do not start the node again, and delete its data directory. To add the machine again, " +
+      "start it with an empty directory and a new --group",
+  },
   GROUP_REMOVAL_REFUSED: {
     retryable: false,
     what: "the group cannot be removed yet",

@@ -39,7 +39,12 @@ async function remove(context: CliContext, parts: HomeParts, group: number, opti
       homeNamed: access !== null,
       requestId,
     };
-    return retryOutages(context, async () => (await connect()).removeGroup(request));
+    const removing = retryOutages(context, async () => (await connect()).removeGroup(request));
+    return removing.catch((error) => {
+      // The contacted node belongs to the group, and was shut out before it received the reply.
+      const isShutOut = isStrongroomError(error, "GROUP_REMOVED");
+      if (!isShutOut || error.detail !== `group ${group}`) throw error;
+    });
   };
   try {
     await send(isDestroyed);
@@ -51,7 +56,7 @@ async function remove(context: CliContext, parts: HomeParts, group: number, opti
     await send(true);
   }
   print(context, options, { group }, () => [
-    `group ${group} has been removed: stop its nodes and delete their data directories`,
+    `group ${group} has been removed, and its nodes are shut out: delete their data directories`,
     ...(alsoLost.length === 0
       ? []
       : ["its slots have no owner until you remove the last lost group with --give-slots-to"]),
@@ -65,7 +70,7 @@ export function addRemoveGroup(cluster: Command, context: CliContext, parts: Hom
       "Permanently removes a group. Migrate its slots away first. Its number cannot be reused.",
     )
     .argument("<group>", "number of the group")
-    .option("--force", "do not contact the group itself, because its nodes are gone")
+    .option("--force", "do not wait for the group itself, because its nodes are gone")
     .option("--also-lost <groups>", "with --force: other lost groups that you will remove next")
     .option(
       "--give-slots-to <group>",

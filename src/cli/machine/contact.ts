@@ -30,15 +30,13 @@ export async function networkOf(token: MachineToken, keks: readonly Kek[]): Prom
   const tls = new PeerTls(secret);
   secret.fill(0);
   keystore.close();
+  const self = { nodeId: "joining machine" };
   const remotes: RemoteNode[] = [];
   return {
     open: unsupported,
     snapshot: unsupported,
     async connect({ nodeId, peerAddress }: PeerAddress) {
-      const remote = new RemoteNode(tls, "joining machine", {
-        nodeId,
-        ...splitAddress(peerAddress),
-      });
+      const remote = new RemoteNode(tls, self, { nodeId, ...splitAddress(peerAddress) });
       remotes.push(remote);
       const link = await remote.connected();
       return (request) => sendRequest(link, request);

@@ -62,10 +62,24 @@ export interface PeerKeys {
   onChange(run: () => void): void;
 }
 
+/** The node that has opened a connection, according to its greeting. */
+export interface Caller {
+  readonly nodeId: string;
+  /** Missing for a node of 1.0.0-rc.4, and for a machine that is about to join. */
+  readonly group?: number | undefined;
+}
+
 /** What the transport needs to know about this node. */
 export interface LocalPeer {
   /** Other nodes connect to this id, and are refused if another node has taken over the address. */
   readonly nodeId: string;
+  /** Named in the greeting of each connection that this node opens. */
+  readonly group?: number;
+  /**
+   * The reason to refuse a node although it knows the key, or null. Open connections are checked
+   * again whenever `keys` reports a change.
+   */
+  refusalOf?(caller: Caller): Error | null;
   /** Both sides of a connection must prove that they know a key of the called node's group. */
   readonly keys: PeerKeys;
   readonly snapshots: SnapshotSource;

@@ -6,23 +6,26 @@
  */
 import { StrongroomError } from "../../base/errors.ts";
 import { protocolVersion as version } from "../../base/protocol.ts";
+import type { Caller } from "../../replica/api/peer-network.ts";
 
 interface Greeting {
   readonly version: number;
   /** Ids of the node that connects, and of the node that it wants to reach. */
   readonly from: string;
   readonly to: string;
+  /** See `Caller.group`. */
+  readonly group: number | undefined;
 }
 
-export function encodeGreeting(from: string, to: string): Buffer {
-  return Buffer.from(JSON.stringify({ version, from, to } satisfies Greeting));
+export function encodeGreeting(from: string, to: string, group?: number): Buffer {
+  return Buffer.from(JSON.stringify({ version, from, to, group } satisfies Greeting));
 }
 
 /**
- * @returns the id of the node that connects.
+ * @returns the node that connects.
  * @throws PEER_REFUSED if the connection is not meant for the node `self`.
  */
-export function checkGreeting(payload: Buffer, self: string): string {
+export function checkGreeting(payload: Buffer, self: string): Caller {
   const greeting = (JSON.parse(payload.toString()) ?? {}) as Greeting;
   if (greeting.version !== version) {
     // The other node shows this text, and may not know any more specific error code.
@@ -34,5 +37,5 @@ export function checkGreeting(payload: Buffer, self: string): string {
   }
   if (greeting.to !== self || greeting.from === self)
     throw new StrongroomError("PEER_REFUSED", `this is node ${self}, not ${greeting.to}`);
-  return greeting.from;
+  return { nodeId: greeting.from, group: greeting.group };
 }

@@ -5,10 +5,11 @@ import { checkGreeting, encodeGreeting } from "./greeting.ts";
 import { PeerTls } from "./tls.ts";
 
 test("greeting: the version, the receiver and the sender are each checked", () => {
-  const valid = JSON.parse(String(encodeGreeting("a", "b")));
+  const valid = JSON.parse(String(encodeGreeting("a", "b", 2)));
   const check = (change: object) =>
     checkGreeting(Buffer.from(JSON.stringify({ ...valid, ...change })), "b");
-  expect(check({})).toBe("a");
+  expect(check({})).toEqual({ nodeId: "a", group: 2 });
+  expect(check({ group: undefined })).toEqual({ nodeId: "a" });
   for (const change of [{ version: 2 }, { version: 99 }, { to: "c" }, { from: "b" }])
     expect(() => check(change)).toThrow("PEER_REFUSED");
 });

@@ -39,7 +39,7 @@ const ignored: SocketEvents = { frame: () => {}, failed: () => {}, closed: () =>
 
 /** Answers the requests of other nodes. */
 export interface LinkServer {
-  /** Called once, before `open`. @throws PEER_REFUSED. */
+  /** Called once, before `open`. @throws the reason to refuse the connection. */
   greet(greeting: Buffer): void;
   /** Called instead of `greet`. @returns the link whose connection has this name. */
   find(name: Buffer): PeerLink | undefined;
@@ -207,7 +207,7 @@ export class PeerLink implements StreamLink {
    * Tells the other node why, then closes the connection.
    * @throws `error` if it is a bug in this node rather than a problem with the received bytes.
    */
-  private refuse(error: unknown): void {
+  refuse(error: unknown): void {
     const { code } = error as NodeJS.ErrnoException;
     const unreadable = error instanceof SyntaxError || shortErrors.has(code ?? "");
     if (!unreadable && !(error instanceof StrongroomError)) throw error;

@@ -12,7 +12,7 @@ import { afterEach, expect, test } from "vitest";
 import type { LogIndex } from "../../base/brand.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { pause, until } from "../../platform/testing/wait.ts";
-import type { GroupKeys, LocalPeer, PeerKeys } from "../../replica/api/peer-network.ts";
+import type { Caller, GroupKeys, LocalPeer, PeerKeys } from "../../replica/api/peer-network.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 import { decodeError } from "./errors.ts";
 import { frameTypes } from "./frames.ts";
@@ -32,7 +32,7 @@ afterEach(async () => {
   for (const each of opened.splice(0)) await each.close();
 });
 
-type Answers = Pick<LocalPeer, "answer" | "snapshots">;
+type Answers = Omit<LocalPeer, "nodeId" | "keys">;
 
 const calls: Answers = {
   answer: async (request) => {
@@ -105,6 +105,24 @@ test("the output of many streams waits outside the socket, and all of it arrives
   }
   expect(waiting).toBeGreaterThan(10_000_000);
   await until(() => received === 800 * output.length);
+});
+
+test("a refused group loses its open connections, and gets no new ones", async () => {
+  let removed = -1;
+  const refusalOf = ({ group }: Caller) =>
+    group === removed ? new StrongroomError("GROUP_REMOVED") : null;
+  const staying = await node("a", 22210, key, { ...calls, group: 2 });
+  const b = await node("b", 22211, key, { ...calls, refusalOf });
+  const leaving = await node("c", 22212, key, { ...calls, group: 1 });
+  const to = member("b", 22211);
+  expect([await ask(leaving, to), await ask(staying, to)]).toEqual(["ping", "ping"]);
+  const lost = await leaving.linkTo(to);
+  const kept = await staying.linkTo(to);
+  removed = 1;
+  b.keys.set(1, { 1: key });
+  await until(() => lost.lost);
+  await expect(ask(leaving, to)).rejects.toMatchObject({ code: "GROUP_REMOVED" });
+  expect([await ask(staying, to), kept.lost]).toEqual(["ping", false]);
 });
 
 test("a rotation ends the connections under the old key, and only those", async () => {

@@ -2,13 +2,15 @@
  * This node's connections to and from all other nodes of its cluster. They open once the node has
  * its keys, and other components add the services that they offer. Hazard: an old peer key may have
  * leaked, so each connection is closed when the node drops the key used in its handshake,
- * unless the other node has proven that it has the new one.
+ * unless the other node has proven that it has the new one. A removed group still knows the keys,
+ * so its nodes are refused by name.
  * @module
  */
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import { splitAddress } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type {
+  Caller,
   HeldFiles,
   LocalPeer,
   PeerAddress,
@@ -49,6 +51,7 @@ export class PeerConnections implements PeerNetwork {
   /** By group, node id and address. */
   private readonly remotes = new Map<string, { group: number | undefined; node: RemoteNode }>();
   private readonly accepted = new Set<PeerLink>();
+  private readonly callers = new WeakMap<PeerLink, Caller>();
   private readonly handshakes = new WeakMap<TLSSocket, string>();
   private local: LocalPeer | null = null;
   private readonly derived = new WeakMap<Buffer, PeerTls>();
@@ -117,7 +120,12 @@ export class PeerConnections implements PeerNetwork {
   }
 
   private dropOldLinks(): void {
-    for (const link of this.accepted) this.checkKey(link);
+    for (const link of this.accepted) {
+      const caller = this.callers.get(link);
+      const refusal = caller && this.local?.refusalOf?.(caller);
+      if (refusal) link.refuse(refusal);
+      else this.checkKey(link);
+    }
     for (const [name, { group, node }] of this.remotes) {
       const active = this.activeKey(group);
       if (active !== null && node.useKeys(active, this.keysOf(group))) continue;
@@ -135,8 +143,11 @@ export class PeerConnections implements PeerNetwork {
   private accept(socket: TLSSocket, self: string): void {
     const server: LinkServer = {
       greet: (greeting) => {
-        const from = checkGreeting(greeting, self);
-        link.isExcused = () => this.isBusy(from);
+        const caller = checkGreeting(greeting, self);
+        const refusal = this.local?.refusalOf?.(caller);
+        if (refusal) throw refusal;
+        this.callers.set(link, caller);
+        link.isExcused = () => this.isBusy(caller.nodeId);
       },
       find: (name) => [...this.accepted].find((one) => one.isResumedBy(name)),
       open: (number, request, stream) => this.begin(number, request, stream),
@@ -172,15 +183,7 @@ export class PeerConnections implements PeerNetwork {
     const name = `${group} ${nodeId} ${peerAddress}`;
     const node =
       this.remotes.get(name)?.node ??
-      new RemoteNode(
-        tls,
-        this.local.nodeId,
-        {
-          nodeId,
-          ...splitAddress(peerAddress),
-        },
-        this.keysOf(group),
-      );
+      new RemoteNode(tls, this.local, { nodeId, ...splitAddress(peerAddress) }, this.keysOf(group));
     node.isExcused = () => this.isBusy(nodeId);
     this.remotes.set(name, { group, node });
     try {

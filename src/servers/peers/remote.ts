@@ -8,6 +8,7 @@ import { connect, type TLSSocket } from "node:tls";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { withTimeout } from "../../base/timeout.ts";
 import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
+import type { Caller } from "../../replica/api/peer-network.ts";
 import { frameTypes } from "./frames.ts";
 import { encodeGreeting } from "./greeting.ts";
 import { PeerLink } from "./link.ts";
@@ -29,13 +30,12 @@ export class RemoteNode {
   private keys: readonly PeerTls[];
   /** See `PeerLink.isExcused`. */
   isExcused = (): boolean => false;
-  private readonly self: string;
+  private readonly self: Caller;
   private readonly address: RemoteAddress;
   private opening: Promise<PeerLink> | null = null;
   private closedBy: StrongroomError | null = null;
 
-  /** @param self - Id of this node. */
-  constructor(tls: PeerTls, self: string, address: RemoteAddress, keys = [tls]) {
+  constructor(tls: PeerTls, self: Caller, address: RemoteAddress, keys = [tls]) {
     this.tls = tls;
     this.keys = keys;
     this.self = self;
@@ -80,7 +80,8 @@ export class RemoteNode {
     link.onDue = () => void this.renew(link);
     link.isExcused = () => this.isExcused();
     if (this.closedBy !== null) link.end(this.closedBy);
-    link.send(frameTypes.greeting, 0, encodeGreeting(this.self, this.address.nodeId));
+    const { nodeId, group } = this.self;
+    link.send(frameTypes.greeting, 0, encodeGreeting(nodeId, this.address.nodeId, group));
     link.prove(this.keys);
     this.link = link;
     return link;

@@ -107,6 +107,8 @@ export interface GroupDirectory {
   readonly problem: StrongroomError | null;
   /** This group's document in the directory, as of the last copy. */
   readonly document: Buffer | null;
+  /** True if the directory showed this group as removed at the last copy. Not authenticated. */
+  readonly isMarkedRemoved: boolean;
   /** Copies now. Resolves after an attempt that started after the call, even if that failed. */
   copy(): Promise<void>;
   /** @throws DIRECTORY_UNREACHABLE, LOG_UNREACHABLE, LOG_ACCESS_DENIED, like the next three. */

@@ -22,6 +22,7 @@ async function removeGroup(operator: Operator, group: number, heir = 0): Promise
     await operator.run(`cluster move --from ${group} --to ${heir} --count ${slotCount}`);
   // The group deletes the keys of its former slots in the background.
   const expected = { at: await operator.pick(heir), notYet: /still (deleting|in progress)/ };
+  for (const { name } of cluster.runningIn(group)) cluster.site.expectExit(name);
   await operator.change(`cluster remove-group ${group}`, expected);
   await cluster.destroy(cluster.nodes.filter((node) => node.group === group));
 }

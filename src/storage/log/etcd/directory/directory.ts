@@ -98,6 +98,7 @@ export class EtcdDirectory implements GroupDirectory {
   /** The same as `channel` unless the directory is separate. */
   readonly homeChannel: EtcdChannel;
   document: Buffer | null = null;
+  isMarkedRemoved = false;
   /** The number of groups that the cluster started with according to the directory, or 0. */
   count = 0;
   trust: DirectoryTrust | null = null;
@@ -211,6 +212,7 @@ export class EtcdDirectory implements GroupDirectory {
     this.document = document?.value ?? null;
     const isRemoved = (group: number): boolean =>
       ranges[6].found.some(({ key }) => key.equals(keys.removalOf(group)));
+    this.isMarkedRemoved = isRemoved(options.group);
     const incarnation = /^[0-9a-f]{32}$/.exec(homeLeader?.toString("latin1") ?? "")?.[0] ?? "";
     const leftover = atHome.ranges.at(3)?.found.at(0);
     return {
