@@ -8,6 +8,7 @@ import { storeFilesWith } from "../support/inner-files.ts";
 import { Process } from "../support/process.ts";
 import { adminOf, type Cluster, type Node } from "./cluster.ts";
 import type { Operator } from "./operator.ts";
+import { requireLatestSettings } from "./settings.ts";
 import { marker } from "./site.ts";
 
 /** Searches the nodes' directories and logs, etcd's files and the backup. */
@@ -50,18 +51,6 @@ function requireHealthy({ site, nodes, mayHaveBackupGap }: Cluster, node: Node):
   });
 }
 
-function requireCurrentPassword(cluster: Cluster, node: Node): Promise<void> {
-  return cluster.site.eventually(`${node.name} accepts only the current password`, () =>
-    cluster.session(node, async (client) => {
-      for (const user of ["default", "app"])
-        assert.match(
-          String(await client.send("AUTH", user, cluster.passwords[1] ?? "")),
-          /WRONGPASS/,
-        );
-    }),
-  );
-}
-
 function requireClientMode(cluster: Cluster, node: Node): Promise<void> {
   return cluster.site.eventually(`${node.name} is in ${cluster.clientMode} mode`, async () => {
     const info = await cluster.session(node, (client) => client.call("INFO", "server"));
@@ -80,7 +69,7 @@ export async function checkCluster({ cluster, writer, choices }: Operator): Prom
   await writer.check();
   await writer.ballast.checkSample(choices);
   await requireHealthy(cluster, choices.of(cluster.nodes));
-  await Promise.all(cluster.nodes.map((node) => requireCurrentPassword(cluster, node)));
+  await Promise.all(cluster.nodes.map((node) => requireLatestSettings(cluster, node)));
   await Promise.all(cluster.nodes.map((node) => requireClientMode(cluster, node)));
   requireNoRestart(cluster);
   const files = await filesWithPlaintext(cluster);

@@ -36,8 +36,10 @@ export interface Node {
   program: string;
   /** A node with a token starts with `cluster join`. */
   token?: string;
-  /** For a copy that runs beside the cluster. */
-  readonly settings?: object;
+  /** How many changes of the password have reached this machine, if it is ahead of the others. */
+  passwordChanges?: number;
+  /** For a restored node, or a copy that runs beside the cluster. */
+  settings?: object;
   readonly isSingleNode?: boolean;
 }
 
@@ -56,6 +58,8 @@ export class Cluster {
   keks: string[];
   /** The passwords that the users `default` and `app` have had, the current one first. */
   readonly passwords = [`${marker}-password`];
+  /** How many of the changes by `changeSettings` have reached the machines' files. */
+  changesInFiles = 0;
   encryption: "off" | "migrate" | "on" = "on";
   /** The destination of the backup. */
   backup: string;
@@ -133,7 +137,9 @@ export class Cluster {
       "recovery-wait-ms": 0,
     };
     const ofVersion =
-      node.program === program ? ["old-feature-level", "visible-structure", "erased-in-etcd"] : [];
+      node.program === program
+        ? ["old-feature-level", "visible-structure", "erased-in-etcd", "overruled-option"]
+        : [];
     const settings = {
       bind: node.host,
       port: 0,

@@ -1,10 +1,11 @@
 /**
  * The ways in which a cluster can have come about. Each history ends with three encrypted nodes
- * that run the current program, have a backup, and serve the writer.
+ * that run the current program, have a backup and outdated files, and serve the writer.
  * @module
  */
 import assert from "node:assert/strict";
 import { createAged } from "../../src/node/testing/aged.ts";
+import { program } from "../support/program.ts";
 import { filesWithPlaintext, requireAlarm } from "./checks.ts";
 import type { Operator } from "./operator.ts";
 import { restore } from "./procedures/backup.ts";
@@ -18,15 +19,16 @@ import {
   restartTogether,
 } from "./procedures/machines.ts";
 import { initCluster } from "./procedures/own-etcd.ts";
-import { marker } from "./site.ts";
+import { changeSettings, permissions } from "./settings.ts";
 
 async function found(operator: Operator, nodes = operator.cluster.addMissing(0)): Promise<void> {
   const { cluster, writer } = operator;
   if (!cluster.hasOwnEtcd) await cluster.etcd.create();
   else if (!cluster.isSingleNode) await initCluster(operator, nodes[0]);
   await cluster.start(nodes);
-  const rules = ["on", `>${cluster.passwords[0]}`, `~${marker}:*`, "+@all", "-@dangerous"];
+  const rules = ["on", `>${cluster.passwords[0]}`, ...permissions];
   await cluster.send(await operator.pick(), "ACL", "SETUSER", "app", ...rules);
+  if (nodes[0].program === program) await changeSettings(operator);
   await writer.addTenant();
   await writer.addTenant();
   await writer.ballast.load();
@@ -100,11 +102,12 @@ async function createdByRelease(operator: Operator, release: "first" | "second")
   operator.cluster.hasOwnEtcd = release === "second";
   operator.cluster.clientMode = "cluster";
   const nodes = operator.cluster.addMissing(0);
-  const program = oldRelease(release);
-  for (const node of nodes) node.program = program;
+  const old = oldRelease(release);
+  for (const node of nodes) node.program = old;
   await found(operator, nodes);
   await rotate(operator, "storage");
   await restartTogether(operator);
+  await changeSettings(operator);
 }
 
 export const histories: Readonly<Record<string, Procedure>> = {

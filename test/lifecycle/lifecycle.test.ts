@@ -13,9 +13,9 @@ import { coveredBy, Planner, type Step } from "./plan.ts";
 const steps = [
   "migrated:follower",
   "renew-certificates",
-  "change-password",
   "lose-etcd",
   "restore",
+  "change-settings",
   "balance",
   "rotate-storage:interrupted",
   "retire:node-down",

@@ -11,6 +11,7 @@ import { adminOf, type Cluster, type Node } from "./cluster.ts";
 import type { Operator } from "./operator.ts";
 import { currentTimelines } from "./procedures/backup.ts";
 import { addOutsider } from "./procedures/copies.ts";
+import { preferStored, requireLatestSettings } from "./settings.ts";
 import { marker } from "./site.ts";
 
 const healthPort = 11399;
@@ -82,7 +83,11 @@ export class Standby {
     const flags = `--accept live-primary --timeline ${this.timeline} --data-dir ${at.dataDir}`;
     await operator.run(`backup restore --promote ${flags}`, { at, offline: true });
     cluster.authority.issue(at.name, { host: at.host });
+    const differ = /RESTORE_SETTINGS_DIFFER.*requirepass/;
+    await operator.requireRefusal(`serve --data-dir ${at.dataDir}`, at, differ, true);
+    at.settings = preferStored;
     await cluster.start([at]);
+    await requireLatestSettings(cluster, at);
     const leader = await cluster.leaderOf(cluster.groups[0]);
     assert.deepEqual(await dataOf(cluster, at), await dataOf(cluster, leader));
   }

@@ -18,6 +18,7 @@ import { drill } from "./procedures/backup.ts";
 import { type Procedure, procedures } from "./procedures/index.ts";
 import { joinNode } from "./procedures/machines.ts";
 import { replaceLiveMachine } from "./procedures/own-etcd.ts";
+import { outdatedSettings } from "./settings.ts";
 import { Site } from "./site.ts";
 import { Standby } from "./standby.ts";
 import { Writer } from "./writer.ts";
@@ -58,12 +59,11 @@ async function conclude(operator: Operator): Promise<void> {
   assert.match(await operator.run("health"), new RegExp(`^${verdict}no alarm`));
 }
 
-/** Opens all ports for the intruders. Nobody updates the password in a later group's settings. */
-function intruderSettings({ authority, passwords, groups }: Cluster, node: Node): object {
+/** Opens all ports for the intruders. An old release would let outdated files take effect. */
+function settingsOfWalk(cluster: Cluster, node: Node): object {
   if (node.program !== program) return {};
-  const requirepass = passwords.at(node.group === 0 ? 0 : -1);
-  const ports = portSettings(authority, node.name, groups.length);
-  return { ...ports, "admin-bind": node.host, requirepass };
+  const ports = portSettings(cluster.authority, node.name, cluster.groups.length);
+  return { ...ports, "admin-bind": node.host, ...outdatedSettings(cluster, node) };
 }
 
 export class Walk {
@@ -84,7 +84,7 @@ export class Walk {
     this.writer = new Writer(this.cluster, size);
     this.site.passMs = passMsOf(size);
     const cache = cacheBytes === undefined ? {} : { "cache-bytes": cacheBytes };
-    this.cluster.overrides = (node) => ({ ...intruderSettings(this.cluster, node), ...cache });
+    this.cluster.overrides = (node) => ({ ...settingsOfWalk(this.cluster, node), ...cache });
     this.seeds = new Choices(seed);
   }
 

@@ -7,6 +7,7 @@ import assert from "node:assert/strict";
 import { globSync } from "node:fs";
 import { adminOf, type Cluster } from "../cluster.ts";
 import type { Operator } from "../operator.ts";
+import { preferStored } from "../settings.ts";
 import { recover } from "./machines.ts";
 import { initCluster } from "./own-etcd.ts";
 
@@ -49,6 +50,7 @@ export async function restore(operator: Operator): Promise<void> {
   const plan = cluster.site.path(`plan-${timelines[0]}.json`);
   const line = `backup restore ${selecting(timelines)}`;
   for (const at of groups.map((group) => cluster.add(group))) {
+    at.settings = preferStored;
     const expected = { at, offline: true, alreadyDone: /RESTORE_TARGET_NOT_EMPTY/ };
     const ofGroup = cluster.hasOwnEtcd ? "" : ` --cluster --plan ${plan} --group ${at.group}`;
     await operator.change(`${line}${ofGroup} --data-dir ${at.dataDir}`, expected);

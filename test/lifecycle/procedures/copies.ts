@@ -7,6 +7,7 @@ import assert from "node:assert/strict";
 import { cpSync, existsSync, mkdtempSync, rmSync } from "node:fs";
 import { adminOf, type Cluster, etcdDirOf, type Node } from "../cluster.ts";
 import type { Operator } from "../operator.ts";
+import { preferStored, requireLatestSettings } from "../settings.ts";
 import { currentTimelines } from "./backup.ts";
 import { removeAddedGroups } from "./groups.ts";
 import { restartInTurn } from "./machines.ts";
@@ -23,6 +24,7 @@ export function addOutsider(cluster: Cluster, own: Pick<Node, "settings" | "isSi
 /** Deletes all keys of the copy, and discards it once that has reached its backup. */
 async function useAndDiscard(cluster: Cluster, copy: Node): Promise<void> {
   await cluster.start([copy]);
+  await requireLatestSettings(cluster, copy);
   await cluster.send(copy, "FLUSHALL");
   await cluster.site.eventually(`${copy.name} writes a backup`, async () =>
     assert.equal((await adminOf(copy).status()).node.backup?.state, "current"),
@@ -89,7 +91,7 @@ export async function runStagingClone(operator: Operator): Promise<void> {
   const { cluster } = operator;
   await removeAddedGroups(operator);
   const timelines = await currentTimelines(cluster);
-  const at = addOutsider(cluster, { isSingleNode: true });
+  const at = addOutsider(cluster, { isSingleNode: true, settings: preferStored });
   const expected = { at, offline: true, alreadyDone: /RESTORE_TARGET_NOT_EMPTY/ };
   await operator.change(
     `backup restore --timeline ${timelines} --data-dir ${at.dataDir}`,

@@ -1,5 +1,5 @@
 /**
- * Changes passwords and certificates, as users.md and etcd.md in docs/operations describe.
+ * Renews certificates, as certificates.md and etcd.md in docs/operations describe.
  * @module
  */
 import assert from "node:assert/strict";
@@ -8,21 +8,6 @@ import { connect } from "node:tls";
 import { requireAlarm } from "../checks.ts";
 import { clientPort } from "../cluster.ts";
 import type { Operator } from "../operator.ts";
-import { marker } from "../site.ts";
-
-/** Adds the new password, updates the clients and the setting, and removes the old password. */
-export async function changePassword(operator: Operator): Promise<void> {
-  const { cluster } = operator;
-  const password = `${marker}-password-${cluster.passwords.length}`;
-  const inAllGroups = async (...words: string[]): Promise<void> => {
-    for (const group of cluster.groups) await cluster.send(await operator.pick(group), ...words);
-  };
-  for (const user of ["default", "app"]) await inAllGroups("ACL", "SETUSER", user, `>${password}`);
-  cluster.passwords.unshift(password);
-  await operator.mayCrash(await operator.pick());
-  await inAllGroups("CONFIG", "SET", "requirepass", password);
-  await inAllGroups("ACL", "SETUSER", "app", "resetpass", `>${password}`);
-}
 
 /**
  * Lets one certificate approach its expiry, and then replaces all of them without a restart. etcd

@@ -4,9 +4,10 @@
  * @module
  */
 import type { Operator } from "../operator.ts";
+import { changeSettings } from "../settings.ts";
 import { restore } from "./backup.ts";
 import { moveBackup, runRecoveryDrill, runStagingClone } from "./copies.ts";
-import { changePassword, renewCertificates } from "./credentials.ts";
+import { renewCertificates } from "./credentials.ts";
 import {
   addReadReplica,
   growToFive,
@@ -55,7 +56,7 @@ const common: Procedures = {
   "staging-clone": runStagingClone,
   "move-backup": moveBackup,
   "renew-certificates": renewCertificates,
-  "change-password": changePassword,
+  "change-settings": changeSettings,
   upgrade,
   "restart-all": restartAll,
 };

@@ -25,6 +25,8 @@ async function setUp(operator: Operator, at: Node, line: string): Promise<void> 
 export async function joinMachine(operator: Operator, node: Node, old?: Node): Promise<void> {
   const token = (await operator.run("cluster token")).trim();
   const replace = old ? ` --replace ${operator.choices.of([old.id, old.host])}` : "";
+  // This command refuses an outdated password, although it accepts the other outdated settings.
+  node.passwordChanges = operator.cluster.passwords.length - 1;
   await setUp(operator, node, `join ${token}${replace}`);
 }
 
