@@ -5,6 +5,7 @@
  */
 import { type Command, Option } from "commander";
 import { deviations } from "../../backup/read/deviations.ts";
+import { StrongroomError } from "../../base/errors.ts";
 import type { Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 import { addSettingFlags, collect } from "../flags.ts";
@@ -138,12 +139,16 @@ function addStandbyOptions(restore: Command): void {
   restore.addOption(follow.conflicts([...ofOnePoint, ...ofTheEnd, "json"]));
   // The destination may have been lost together with the primary.
   restore.addOption(promote.conflicts(ofOnePoint).implies({ retryFor: "10s" }));
+  const drill = "with --follow or --promote: run a failover drill in this directory";
+  restore.addOption(new Option("--drill <directory>", drill).conflicts("cluster"));
 }
 
 async function runRestore(session: Session): Promise<number> {
-  const { follow, promote } = session.options;
+  const { follow, promote, drill } = session.options;
   if (follow === true) return (await import("./standby.ts")).followCommand(session);
   if (promote === true) return (await import("./standby.ts")).promoteCommand(session);
+  if (drill !== undefined)
+    throw new StrongroomError("CONFIG_INVALID", "--drill needs --follow or --promote");
   return (await import("./restore.ts")).restoreCommand(session);
 }
 

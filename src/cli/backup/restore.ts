@@ -22,6 +22,7 @@ import { clockStepMsMax } from "../../replica/propose/clock-vote.ts";
 import { type Dialect, timedHashVersion } from "../../state/commands/rdb/timed-hash.ts";
 import type { Options } from "../admin/target.ts";
 import { commandLine } from "../command-line.ts";
+import { policiesOf } from "../settings/drill.ts";
 import type { Settings } from "../settings/resolve.ts";
 import { renderBytes, renderTable } from "../table.ts";
 import { readPlanFile, writePlanFile } from "./plan-file.ts";
@@ -238,10 +239,16 @@ export function printRestored(
       "clock",
   );
   const kekIds = kekSet.keks.map(({ id }) => id);
-  session.print({ groups, kekIds }, () => [
+  const policies = policiesOf(session.settings);
+  session.print({ groups, kekIds, policies }, () => [
     ...state,
     ...groups.map(({ dataDir, keys }) => `restored ${keys} keys into ${dataDir}`),
     `only these KEKs open the data: ${kekIds.join(", ")}`,
+    "these settings are not stored with the data, so compare them with the original's:",
+    ...policies.map(
+      ({ name, value, isDefault }) =>
+        `  ${name.padEnd(14)}${value}${isDefault ? " (default)" : ""}`,
+    ),
     "Before you give this copy to others, see docs/operations/restore.md#what-a-copy-shares.",
     ...advice,
   ]);

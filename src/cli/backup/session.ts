@@ -19,6 +19,7 @@ import type { Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 import type { StopRequest } from "../serve/stop.ts";
 import { bucketOptionsOf } from "../settings/bucket.ts";
+import { drillStandbySettings } from "../settings/drill.ts";
 import { settingsOf } from "../settings/read.ts";
 import type { Settings } from "../settings/resolve.ts";
 import { keksOf } from "../verify/command.ts";
@@ -48,6 +49,7 @@ function toleranceOf(options: Options) {
   if (Number.isNaN(retryMs))
     throw new StrongroomError("CONFIG_INVALID", "--retry-for takes a duration, such as 30m");
   const given = listOf(options, "accept").flatMap((one) => one.split(","));
+  if (options.drill !== undefined) given.push("live-primary");
   const accepted = deviations.filter((kind) => given.includes(kind));
   if (accepted.length < new Set(given).size)
     throw new StrongroomError("CONFIG_INVALID", `--accept takes ${deviations.join(", ")}`);
@@ -60,7 +62,10 @@ export async function withSession<T>(
 ): Promise<T> {
   const { context, stop, options } = invoked;
   // If it were passed as a setting, the group would also require the other cluster settings.
-  const settings = settingsOf(context, { ...options, group: undefined });
+  const given = settingsOf(context, { ...options, group: undefined });
+  const { drill } = options;
+  const settings =
+    typeof drill === "string" ? drillStandbySettings(context.disk, given, drill) : given;
   if (settings.backup === undefined)
     throw new StrongroomError("CONFIG_INVALID", "pass --backup as for `serve`, or its --config");
   const specs = keksOf(context, settings);

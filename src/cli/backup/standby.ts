@@ -8,6 +8,7 @@ import { StrongroomError } from "../../base/errors.ts";
 import { Follower, type StandbyStatus } from "../../node/standby/follow.ts";
 import { promote } from "../../node/standby/promote.ts";
 import { isFollowing, standbyPages } from "../../servers/admin/standby-pages.ts";
+import { commandLine } from "../command-line.ts";
 import { openHealthPort } from "../serve/admin-port.ts";
 import { type Logger, openLogger } from "../serve/logger.ts";
 import { erasureChoicesOf, partsOf, printRestored, requireOutside } from "./restore.ts";
@@ -17,8 +18,17 @@ const reportEveryMs = 250;
 const nextSteps = [
   "In a failover, set `backup` to a destination that this site may write to, and start the",
   "database with `strongroom serve` or `strongroom cluster init`. Keep clients off the old site.",
-  "In a drill, start it without `backup`. See docs/operations/second-site.md.",
+  "See docs/operations/second-site.md.",
 ];
+
+function adviceFor({ options, context }: Session): string[] {
+  if (typeof options.drill !== "string") return nextSteps;
+  const origin = { options, environment: context.environment };
+  return [
+    `Start the drill's node with ${commandLine(origin, ["serve", "--drill", options.drill])}.`,
+    `Delete ${options.drill} afterwards, because no erasure reaches it.`,
+  ];
+}
 
 async function requestOf(session: Session) {
   const { options, settings } = session;
@@ -92,6 +102,6 @@ export async function promoteCommand(session: Session): Promise<number> {
     `last write:     ${group.lastWrite}`,
     `complete until: ${group.time}`,
   ];
-  printRestored(session, [group], state, request.cluster ? undefined : nextSteps);
+  printRestored(session, [group], state, request.cluster ? undefined : adviceFor(session));
   return 0;
 }

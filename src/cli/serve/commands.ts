@@ -17,6 +17,7 @@ import type { BackupCheckParts } from "../machine/backup-checks.ts";
 import type { Start } from "../machine/request.ts";
 import type { Supervised } from "../machine/supervised.ts";
 import { etcdDirOf } from "../settings/cluster.ts";
+import { prepareDrillNode } from "../settings/drill.ts";
 import { checkEnvironment } from "../settings/environment.ts";
 import type { FileEntry } from "../settings/file.ts";
 import { checkOutsideProgram } from "../settings/program-folder.ts";
@@ -71,10 +72,12 @@ export async function runNode<Node extends ServedNode>(
     return supervised.run(() => run(reread(), reread, supervised.orders.options));
   }
   const isExternal = token !== undefined && !isMachineToken(token);
-  const reread = (): Settings =>
-    isExternal
-      ? joinSettingsOf(context, token, options, redisFlags)
-      : settingsOf(context, options, redisFlags);
+  const reread = (): Settings => {
+    if (isExternal) return joinSettingsOf(context, token, options, redisFlags);
+    const given = settingsOf(context, options, redisFlags);
+    const { drill } = options;
+    return typeof drill === "string" ? prepareDrillNode(context.disk, given, drill) : given;
+  };
   const environment = { ...context.environment };
   const settings = reread();
   checkOutsideProgram(context, settings["data-dir"]);
@@ -148,6 +151,8 @@ export function addServe(program: Command, start: Start): void {
     .argument("[file]", "configuration file, such as a redis.conf; the same as --config")
     .addOption(new Option("--machine-node").hideHelp());
   addServeFlags(command, serveExamples);
+  const drill = "start the standby that was promoted with this --drill, on ports 1000 higher";
+  command.addOption(new Option("--drill <directory>", drill).helpGroup("Backup:"));
   command.action(async (file: string | undefined, options: Options) => {
     if (file !== undefined && options.config !== undefined)
       command.error("error: give the configuration file either as an argument or with --config");
