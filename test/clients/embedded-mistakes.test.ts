@@ -1,5 +1,5 @@
 // Goal: an application that changes its directory, loses its volume or misplaces its key is told
-// so, and damages nothing.
+// so, and loses no data.
 import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

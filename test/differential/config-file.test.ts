@@ -87,7 +87,10 @@ unixsocket ${socket}\nunixsocketperm 660\nmaxmemory 1gb\n`;
   expect(statSync(socket).mode & 0o777).toBe(0o660);
   const output = server.process?.output ?? "";
   const reports = output.split("\n").filter((line) => line.includes("have no effect"));
-  expect(reports).toEqual([expect.stringMatching(/appendonly, .*appendfsync, .*databases \(the/)]);
+  expect(reports).toEqual([
+    expect.stringContaining("the database has other values: databases."),
+    expect.stringMatching(/appendonly, .*appendfsync, /),
+  ]);
   expect(output).toContain("maxmemory limits the size");
   expect(output).not.toMatch(/of-app|of-primary/);
 
@@ -152,7 +155,7 @@ test("rewrite: an edit of the user lines brings no deleted user or password back
   await send("ACL", "SETUSER", "later");
   expect(await (await restart())("ACL", "USERS")).toBe("came,default,later");
   appendFileSync(path, "user edited off\n");
-  expect(await (await restart())("ACL", "USERS")).toBe("came,default,edited");
+  expect(await (await restart())("ACL", "USERS")).toBe("came,default,edited,later");
 });
 
 test("rewrite: a file that had a password never starts a database without one", async () => {

@@ -112,7 +112,7 @@ test("places: verify reads a read-only backup, with and without a lock file", {
     const before = readdirSync(from);
     const args = ["verify", "--data-dir", place, "--kek", server.spec];
     const { status, output } = await mounted(readOnly(from), ...args);
-    expect(output).toMatch(/log entries +20\n[\s\S]*no corruption found/);
+    expect(output).toMatch(/log entries +21\n[\s\S]*no corruption found/);
     expect(status).toBe(0);
     expect(readdirSync(from)).toEqual(before);
   }

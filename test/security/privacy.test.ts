@@ -35,8 +35,8 @@ const canaries = {
   member: canary("Member"),
   item: canary("Item"),
   scored: canary("Scored"),
-  /** The bytes of a score are this text. */
-  score: randomBytes(6).toString("base64url"),
+  /** The bytes of a score are this text. With a leading "-", it would pass for a flag. */
+  score: `S${randomBytes(6).toString("base64url").slice(1)}`,
   /** The same score in decimal. */
   scoreText: "",
 };

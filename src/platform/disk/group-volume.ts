@@ -18,7 +18,7 @@ const othersWrite = 0o002;
  * @returns whether anything was changed.
  * @throws Node's errors, with `code`.
  */
-export function closeToGroup(directory: string): boolean {
+function closeToGroup(directory: string): boolean {
   const found = lstatSync(directory, { throwIfNoEntry: false });
   if (found?.isDirectory() !== true || (found.mode & (opened | othersWrite)) !== opened)
     return false;
