@@ -19,6 +19,7 @@ const steps = [
   "balance",
   "rotate-storage:interrupted",
   "retire:node-down",
+  "make-mistakes",
 ];
 const short = ["--seed", "1", "--steps", steps.join(), "--keys", "1000"];
 // A clone may lack the commit of the first release.

@@ -24,6 +24,11 @@ async function removeGroup(operator: Operator, group: number, heir = 0): Promise
   const expected = { at: await operator.pick(heir), notYet: /still (deleting|in progress)/ };
   for (const { name } of cluster.runningIn(group)) cluster.site.expectExit(name);
   await operator.change(`cluster remove-group ${group}`, expected);
+  // An operator who forgets the group's machines must not leave them open to revoked users.
+  if (operator.choices.once(2))
+    await cluster.site.eventually(`the nodes of group ${group} have exited`, () =>
+      assert.equal(cluster.runningIn(group).length, 0),
+    );
   await cluster.destroy(cluster.nodes.filter((node) => node.group === group));
 }
 

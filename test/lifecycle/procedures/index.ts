@@ -28,6 +28,7 @@ import {
   stealMachine,
 } from "./keys.ts";
 import { loseEtcd, replaceEtcdMember, replaceNode, restartAll, upgrade } from "./machines.ts";
+import { makeMistakes } from "./mistakes.ts";
 import {
   emptyDataDirectory,
   loseMajority,
@@ -59,6 +60,7 @@ const common: Procedures = {
   "change-settings": changeSettings,
   upgrade,
   "restart-all": restartAll,
+  "make-mistakes": makeMistakes,
 };
 
 const withExternalEtcd: Procedures = {
