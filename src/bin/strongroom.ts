@@ -224,12 +224,12 @@ const parts: Parts<StrongroomNode & ServedNode> = {
     const deps = { disk, random, primitives: loadPrimitives(), stateDir: settings["state-dir"] };
     return verifyDirectory(deps, settings["data-dir"], keks, first);
   },
-  convertDirectory: async (how, settings) => {
+  convertDirectory: async (how, settings, acceptsOlder) => {
     const { convertDirectory } = await import("../node/open.ts");
     const alarm = alarmOf(openLogger(settings["log-level"]));
     stop.catchSignals();
     const stopping = (): boolean => stop.reason !== null;
-    return convertDirectory(how, nodeOptions(settings), { alarm, stopping });
+    return convertDirectory(how, nodeOptions(settings), { alarm, stopping }, acceptsOlder);
   },
   inspectStore: async (settings, environment) => {
     const { inspectStore } = await import("../node/inspect-store.ts");

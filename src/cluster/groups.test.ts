@@ -5,7 +5,8 @@
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
-import { smallOptions } from "../node/testing/harness.ts";
+import { parseSlots } from "../base/slots.ts";
+import { fresh, smallOptions, type TestNode } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { pause, until } from "../platform/testing/wait.ts";
 import { joiningPath } from "../replica/api/data-directory.ts";
@@ -73,6 +74,34 @@ test("groups: slots migrate only if users, functions and settings are equal", as
   await expect(beginMigration({ cluster: node.cluster } as AdminBackend, request)).rejects.toThrow(
     /SLOTS_GROUPS_DIFFER.*ACL users and functions and settings/,
   );
+});
+
+test("groups: slots of an encrypted group migrate only to one that is encrypted too", async () => {
+  const all = await new TestGroups().open({ encryption: "off" });
+  const { nodes, clusters } = all;
+  onTestFinished(() => closeAll(nodes));
+  for (const [group, cluster] of clusters.entries()) {
+    await nodes[group].node.close();
+    nodes[group] = await leaderOf([await cluster.open(`g${group}`, { encryption: "migrate" })]);
+  }
+  const encrypt = async ({ node: { keys } }: TestNode): Promise<void> => {
+    await keys.bootstrap(fresh());
+    await keys.enableStorage(fresh());
+    await keys.startRewrite(fresh(), 0, 0);
+    await until(() => keys.rewrite(0)?.state === "done");
+    await keys.enableLog(fresh());
+  };
+  const [source, target] = nodes;
+  const migrate = async (slots: string): Promise<void> => {
+    await source.node.cluster?.slotsOf(0).begin(1, parseSlots(slots));
+    await until(() => source.node.engine.slots.rows.get("out")?.includes("ended") === true);
+  };
+  await migrate("1");
+  await encrypt(source);
+  await expect(migrate("2")).rejects.toThrow("SLOTS_TARGET_UNENCRYPTED");
+  await encrypt(target);
+  await migrate("3");
+  expect(target.node.engine.slots.text).toBe("1,3");
 });
 
 test("groups: no migration begins while the directory is unreachable", async () => {

@@ -14,6 +14,7 @@ import { sized } from "../platform/testing/sized.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import { attachToNewLog } from "./convert.ts";
 import { convertDirectory, withStoppedNode } from "./open.ts";
+import { forgetFormer } from "./restore/restore.ts";
 import { fresh, openTestNode, provideKek, smallOptions, type TestNode } from "./testing/harness.ts";
 import { verifyDirectory } from "./verify/directory.ts";
 
@@ -114,6 +115,39 @@ test("detach: a killed member has the data of its store, and verify accepts its 
   corrupted.rot(`/data/store/${segment}`, 4200);
   expect(await corruptionOf(corrupted)).not.toEqual([]);
   expect(await convert("detach", disk)).toMatchObject({ index });
+  await requireCountAlone(disk, 7);
+});
+
+/** The disk of a leader that has counted to 7 without flushing, before it was stopped or killed. */
+async function formerLeader(isKilled: boolean): Promise<MemoryDisk> {
+  const cluster = new TestCluster();
+  const a = await cluster.open("a", rareFlushes);
+  await count(a, 2);
+  await a.node.checkpoint();
+  await count(a, 5);
+  await (isKilled ? cluster.kill(a) : a.node.close());
+  return cluster.disks.get("a") as MemoryDisk;
+}
+
+test("detach: a store that lacks acknowledged writes needs consent", async () => {
+  const disk = await formerLeader(true);
+  for (let attempt = 0; attempt < 2; attempt++)
+    await expect(convert("detach", disk)).rejects.toThrow("DETACH_STORE_BEHIND");
+  provideKek();
+  await convertDirectory("detach", smallOptions, { disk }, true);
+  await requireCountAlone(disk, 2);
+});
+
+test("detach: a restore makes the progress of the path's former node irrelevant", async () => {
+  const disk = await formerLeader(true);
+  forgetFormer(disk, smallOptions.stateDir, "/data");
+  await convert("detach", disk);
+  await requireCountAlone(disk, 2);
+});
+
+test("detach: a leader that has stopped cleanly keeps every write", async () => {
+  const disk = await formerLeader(false);
+  await convert("detach", disk);
   await requireCountAlone(disk, 7);
 });
 

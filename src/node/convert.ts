@@ -147,12 +147,21 @@ function requireStartable({ clockGuard, node, position }: Replica): void {
     throw new StrongroomError("KEY_SKIP_REFUSED", `the store ends at entry ${position.index}`);
 }
 
+/** A member that was killed has its last entries only in the cluster's log. */
+function requireFlushed({ progress }: NodeSystem, { index }: Position): void {
+  if (progress.formerIndex <= index) return;
+  const detail = `it had applied entry ${progress.formerIndex}, but its store ends at ${index}`;
+  throw new StrongroomError("DETACH_STORE_BEHIND", detail);
+}
+
 /**
  * Converts a cluster member into a single node.
+ * @param acceptsOlder - Convert it even if its store lacks entries that it has applied.
  * @returns the position of the member's store, which excludes later entries of the cluster's log.
- * @throws DETACH_SEVERAL_GROUPS, DATA_DIR_EMPTY, DATA_DIR_STORE_ONLY, DETACH_NOT_MEMBER.
+ * @throws DETACH_SEVERAL_GROUPS, DETACH_STORE_BEHIND, DATA_DIR_EMPTY, DATA_DIR_STORE_ONLY,
+ *   DETACH_NOT_MEMBER.
  */
-export async function detach(stopped: StoppedNode): Promise<Position> {
+export async function detach(stopped: StoppedNode, acceptsOlder = false): Promise<Position> {
   const { disk, options } = stopped.system;
   const { dataDir } = options;
   tidyLog(stopped.system);
@@ -165,6 +174,7 @@ export async function detach(stopped: StoppedNode): Promise<Position> {
     const { text } = engine.slots;
     if (text !== allSlots) throw new StrongroomError("DETACH_SEVERAL_GROUPS", `slots ${text}`);
     requireStartable(member);
+    if (!acceptsOlder) requireFlushed(stopped.system, position);
     stopped.forgetPosition();
     await rewindKeyringFile(member);
     // The file may have been rebuilt, and a rerun needs it to recognize a partial log.

@@ -79,8 +79,11 @@ export function convertDirectory(
   how: "attach" | "detach",
   options: NodeOptions,
   deps: Omit<NodeDeps, "cluster"> = {},
+  acceptsOlder = false,
 ): Promise<Position> {
-  return withStoppedNode(options, deps, how === "detach" ? detach : attach);
+  return withStoppedNode(options, deps, (stopped) =>
+    how === "detach" ? detach(stopped, acceptsOlder) : attach(stopped),
+  );
 }
 
 /** Locks the directory of a stopped node for `work`. @throws any startup error. */

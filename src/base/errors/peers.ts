@@ -240,6 +240,12 @@ export const peerErrors = {
       "start the nodes that have the group's latest data; for a restore drill, use an " +
       "--etcd-root that is not in use; to give up that data, add --replace-group",
   },
+  RECOVERY_WRONG_GROUP: {
+    retryable: false,
+    what: "the directory shows that this node's data belongs to a group with another number",
+    kept: "that group was not disturbed, and this node keeps its data",
+    todo: "restart the node with the --group of its data; it probably needs no recovery",
+  },
   RECOVERY_GROUP_REMOVED: {
     retryable: false,
     what: "this group was removed from the cluster, and its slots belong to another group",
@@ -383,6 +389,18 @@ export const peerErrors = {
       "move all slots to one group with `strongroom cluster move`, and detach one of its nodes; " +
       "only group 0 has the queues",
   },
+  DETACH_STORE_BEHIND: {
+    retryable: false,
+    what:
+      "the node stopped before it had stored its last writes, which may have been acknowledged, " +
+      "so a single node would lack them",
+    kept: "nothing was changed, and the cluster's etcd still has those writes unless it is lost",
+    todo:
+      "start the node in its cluster, stop it with SIGTERM once it is ready, and repeat the " +
+      "command; if the other machines are lost but this one has its etcd directory, run " +
+      "`strongroom cluster recover --lost` instead; to discard the writes, add " +
+      "--accept older-state",
+  },
   CLUSTER_LAST_NODE: {
     retryable: false,
     what: "no other node of the group is serving, so this one may have the only copy of the data",
@@ -436,6 +454,12 @@ export const peerErrors = {
     what: "the target group's key index has no room for the keys of these slots",
     kept: "nothing was copied, and the slots remain with their current group",
     todo: "migrate fewer slots, or give the target's nodes more memory",
+  },
+  SLOTS_TARGET_UNENCRYPTED: {
+    retryable: false,
+    what: "the target group would write the keys of an encrypted group to its disks as plaintext",
+    kept: "no slot was moved, and no key was copied",
+    todo: "complete the steps of docs/operations/plaintext-to-sealed.md in the target group",
   },
   SLOTS_OTHER_DATABASE: {
     retryable: false,

@@ -3,7 +3,7 @@
  * They accept all flags of `serve`, so an operator can use the node's own command line.
  * @module
  */
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Position } from "../../control/positions.ts";
 import type { ClosedLog } from "../../storage/log/etcd/close.ts";
@@ -18,7 +18,11 @@ import type { HomeParts } from "./home.ts";
 
 export interface StoppedParts extends HomeParts {
   /** @returns the position of the data. */
-  convertDirectory(how: "attach" | "detach", settings: Settings): Promise<Position>;
+  convertDirectory(
+    how: "attach" | "detach",
+    settings: Settings,
+    acceptsOlder: boolean,
+  ): Promise<Position>;
   /** @param group - Null selects all groups. */
   closeLogs(settings: Settings, group: number | null): Promise<readonly ClosedLog[]>;
 }
@@ -77,7 +81,12 @@ function addConversion(
       const settings = settingsOf(context, options);
       const kek = [...keksOf(context, settings)];
       context.err(`opening ${settings["data-dir"]}; this takes as long as starting a node`);
-      const { index, session } = await parts.convertDirectory(how, { ...settings, kek });
+      const acceptsOlder = options.accept !== undefined;
+      const { index, session } = await parts.convertDirectory(
+        how,
+        { ...settings, kek },
+        acceptsOlder,
+      );
       print(context, options, { index, session }, () => advice[how](index));
     });
 }
@@ -105,7 +114,13 @@ export function addStoppedCommands(cluster: Command, context: CliContext, parts:
     .summary("turn a stopped cluster member, or a copy of one, into a single node")
     .description(
       "Gives the directory a log of its own, and prints the log index that its data has " +
-        "reached. The node's group must own all hash slots. etcd is neither needed nor changed.",
+        "reached. The node's group must own all hash slots. etcd is neither needed nor changed. " +
+        "To keep every write, stop the followers and then the leader, and detach the leader.",
+    )
+    .addOption(
+      new Option("--accept <what>", "discard the last writes of a node that was killed").choices([
+        "older-state",
+      ]),
     );
   addConversion(detach, "detach", { context, parts });
 }

@@ -1,8 +1,15 @@
 // Goal: a recovery never gives a slot a second owner, and never drops one without being told to.
-import { expect, test } from "vitest";
+// @module-tag virtual-time
+
+import { expect, onTestFinished, test } from "vitest";
 import { formatSlots, parseSlots } from "../../base/slots.ts";
+import { replicaOf } from "../../node/restore/testing/rig.ts";
 import { SlotState } from "../../state/keyspace/slots/state.ts";
-import { contestedSlots } from "./slot-check.ts";
+import type { SlotClaim } from "../../storage/log/cluster-directory.ts";
+import { encodeDocument } from "../document.ts";
+import { TestGroups } from "../testing/groups.ts";
+import { closeAll } from "../testing/nodes.ts";
+import { claimRecoveredSlots, contestedSlots } from "./slot-check.ts";
 
 /** Recovers group 0. @param published - By group; `closed` marks a group that awaits a recovery. */
 function check(rows: Record<string, string>, published: string[], accepted = "none"): string {
@@ -44,4 +51,29 @@ test("slot check: all groups can return to the same earlier time, in either orde
   expect(check({ owned: "0-9" }, ["0-4 closed", "5-19 closed"])).toBe("none");
   expect(check({ owned: "0-4" }, ["0-9 closed", "10-19 closed"])).toBe("none");
   expect(check({ owned: "0-4" }, ["0-9 closed", "5-19"])).toBe("none");
+});
+
+/** Recovers group 0, while the directory shows group 1 with its slots and this keyring. */
+async function claimBeside(keyringOf: number): Promise<unknown> {
+  const { nodes, clusters } = await new TestGroups().open();
+  onTestFinished(() => closeAll(nodes));
+  const { node } = replicaOf(nodes[keyringOf]);
+  const place = { root: node.cluster?.root.place.root ?? "", group: 1 };
+  const claims = [{ group: 1, slots: parseSlots("0-16383"), awaitsRecovery: false }];
+  const groups = clusters[0].groups as object;
+  Object.assign(groups, {
+    keyring: async () => encodeDocument(node.keeper.document, place, node),
+    directory: { claimSlots: async (choose: (all: SlotClaim[]) => string) => choose(claims) },
+  });
+  const claiming = claimRecoveredSlots(replicaOf(nodes[0]));
+  Object.assign(groups, { directory: null });
+  return claiming;
+}
+
+test("slot check: a node with a wrong group number is not told to give up its slots", async () => {
+  await expect(claimBeside(0)).rejects.toThrow(/RECOVERY_WRONG_GROUP.*group 1, not 0/);
+});
+
+test("slot check: the keyring of another database does not suggest a wrong number", async () => {
+  await expect(claimBeside(1)).rejects.toThrow("--give-up-slots 0-16383");
 });

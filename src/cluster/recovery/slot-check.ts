@@ -6,12 +6,15 @@
  * named. See docs/decisions/0211-slots-in-a-recovery.md.
  * @module
  */
-import { StrongroomError } from "../../base/errors.ts";
+import { assert } from "../../base/assert.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { difference, formatSlots, intersection, parseSlots, union } from "../../base/slots.ts";
+import type { NodeContext } from "../../replica/node-context.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { readGroupList } from "../../state/keyspace/slots/group-list.ts";
 import { SlotState, type SlotTable } from "../../state/keyspace/slots/state.ts";
 import type { SlotClaim } from "../../storage/log/cluster-directory.ts";
+import { claimedDocument } from "../document.ts";
 
 const unionOf = (tables: readonly SlotTable[]) => tables.reduce(union, parseSlots("none"));
 
@@ -68,10 +71,27 @@ export function contestedSlots(
 }
 
 /**
+ * With a wrong `--group`, the data seems to have handed over all its slots. The advice to give them
+ * up would then delete all its keys.
+ * @throws RECOVERY_WRONG_GROUP, and the errors of `ClusterGroups.keyring`.
+ */
+async function requireOwnNumber({ cluster, keeper }: NodeContext, claims: readonly SlotClaim[]) {
+  assert(cluster?.groups != null);
+  const { groups, root } = cluster;
+  for (const { group } of claims) {
+    if (group === groups.own) continue;
+    const document = claimedDocument(await groups.keyring(group), { ...root.place, group });
+    if (document?.cluster.equals(keeper.document.cluster))
+      throw new StrongroomError("RECOVERY_WRONG_GROUP", `group ${group}, not ${groups.own}`);
+  }
+}
+
+/**
  * Publishes the slots with which a waiting node is about to continue the log.
  * @param accepted - See `RecoveryRequest.givesUpSlots`.
  * @returns the value for `KeyringFileDocument.givenUpSlots`.
- * @throws RECOVERY_SLOTS_DIFFER, RECOVERY_INTERRUPTED, and the errors of `GroupDirectory.inspect`.
+ * @throws RECOVERY_SLOTS_DIFFER, RECOVERY_WRONG_GROUP, RECOVERY_INTERRUPTED, and the errors of
+ *   `GroupDirectory.inspect`.
  */
 export async function claimRecoveredSlots(
   { node, engine, role, position }: Replica,
@@ -85,9 +105,15 @@ export async function claimRecoveredSlots(
   // An earlier recovery may have ended before a leader could record what it gave up.
   const allowed = union(parseSlots(accepted), unrecordedLoss);
   let givenUp = unrecordedLoss;
-  const isPublished = await groups.directory.claimSlots((claims) => {
+  let seen: readonly SlotClaim[] = [];
+  const claiming = groups.directory.claimSlots((claims) => {
+    seen = claims;
     givenUp = union(givenUp, contestedSlots(groups.own, state, claims, allowed));
     return formatSlots(difference(state.owned, givenUp));
+  });
+  const isPublished = await claiming.catch(async (error) => {
+    if (isStrongroomError(error, "RECOVERY_SLOTS_DIFFER")) await requireOwnNumber(node, seen);
+    throw error;
   });
   if (!isPublished) throw new StrongroomError("RECOVERY_INTERRUPTED");
   return givenUp.includes(1) ? `${position.index} ${formatSlots(givenUp)}` : undefined;

@@ -10,6 +10,7 @@ import { difference, formatSlots, parseSlots } from "../../base/slots.ts";
 import { waitUntil } from "../../base/wait-until.ts";
 import { definePeerCall, type PeerCall } from "../../replica/api/peer-call.ts";
 import type { Peers } from "../../replica/api/peers.ts";
+import { statusCall } from "../../replica/status.ts";
 import type { MovedKey } from "../../state/commands/server/moved-keys.ts";
 import {
   type OutgoingMigration,
@@ -118,6 +119,8 @@ export interface GroupCalls {
     call: PeerCall<LocalGroup, Request, Result>,
     request: Request,
   ): Promise<Result>;
+  /** True if the group encrypts both its log and its store. @throws like `Peers.atGroup`. */
+  isEncrypted(group: number): Promise<boolean>;
   /** Resolves when this node knows that the target owns the slots, or the signal is aborted. */
   isKnown(migration: OutgoingMigration, signal: AbortSignal): Promise<void>;
 }
@@ -146,6 +149,7 @@ export function groupCallsOf(
         throw error;
       }
     },
+    isEncrypted: async (group) => (await peers.atGroup(group, statusCall, null)).encryption,
     async isKnown({ target, slots }, signal) {
       await waitUntil({ scheduler }, { pollMs: ownerPollMs, signal }, async () => {
         const found = find(target);

@@ -53,6 +53,7 @@ class Group {
     const opened = await this.cluster.open(name, this.options);
     const { replica } = opened.node as unknown as { replica: Replica };
     const migrations = new SlotMigrations(replica, {
+      isEncrypted: async () => true,
       own: this.number,
       call: this.call,
       isKnown: () => this.known,

@@ -99,6 +99,12 @@ export class SlotMigrations implements LocalGroup {
     await Promise.all([ask(groups.own, this), ask(target, new RemoteSide(groups, target))]);
   }
 
+  /** Encryption is never turned off again, so one check is enough. */
+  private async requireEncrypted(target: number): Promise<void> {
+    if (this.replica.control.logCutover > 0 && !(await this.groups.isEncrypted(target)))
+      throw new StrongroomError("SLOTS_TARGET_UNENCRYPTED", `group ${target}`);
+  }
+
   private requireOneDatabase(): void {
     const { directory, databaseCount } = this.replica.databases;
     for (let number = 1; number < databaseCount; number++)
@@ -120,7 +126,8 @@ export class SlotMigrations implements LocalGroup {
    * Starts migrating slots.
    * @param compares - Hand them over only if the groups have equal users, functions and settings.
    * @returns the migration's number. Its result appears in the replicated state.
-   * @throws SLOTS_OTHER_DATABASE, SLOTS_REDIS_REPLICAS, and the errors of `beginMigration`.
+   * @throws SLOTS_OTHER_DATABASE, SLOTS_REDIS_REPLICAS, SLOTS_TARGET_UNENCRYPTED, and the errors of
+   *   `beginMigration`.
    */
   async begin(target: number, slots: SlotTable, compares = false): Promise<number> {
     if (this.isMigrating) throw new StrongroomError("SLOTS_MOVE_RUNNING");
@@ -128,6 +135,7 @@ export class SlotMigrations implements LocalGroup {
     this.isMigrating = true;
     try {
       await this.requireNoRedisReplicas(target);
+      await this.requireEncrypted(target);
       if (this.replica.node.cluster?.groups?.directory?.isSeparate)
         await requireIntroduced(this.deps, target);
       // The target then indexes the keys as they arrive.

@@ -53,9 +53,10 @@ async function move(
     await (held ? whileHeld() : meanwhile());
     return reply;
   };
+  const isEncrypted = async () => true;
   const [from, to] = [source, target].map(({ node }, own) => {
     const { replica } = node as unknown as { replica: Replica };
-    return new SlotMigrations(replica, { own, call, isKnown: async () => {} });
+    return new SlotMigrations(replica, { own, call, isEncrypted, isKnown: async () => {} });
   }) as [SlotMigrations, SlotMigrations];
   const hold = () => {
     held = true;

@@ -51,6 +51,7 @@ export function forgetFormer(disk: Disk, stateDir: string | undefined, dataDir: 
   const known = KnownData.claim(disk, stateDir, dataDir);
   try {
     known.forget();
+    if (disk.status(known.progressPath) !== null) disk.unlink(known.progressPath);
   } finally {
     known.release();
   }

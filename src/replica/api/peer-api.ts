@@ -170,7 +170,8 @@ interface SlotCalls {
    * Starts a slot migration to another group.
    * @param compares - Hand them over only if the groups have equal users, functions and settings.
    * @returns the number of the migration, whose result `state` reports.
-   * @throws SLOTS_MOVE_RUNNING, SLOTS_NOT_OWNED, SLOTS_OTHER_DATABASE, SLOTS_REDIS_REPLICAS.
+   * @throws SLOTS_MOVE_RUNNING, SLOTS_NOT_OWNED, SLOTS_OTHER_DATABASE, SLOTS_REDIS_REPLICAS,
+   *   SLOTS_TARGET_UNENCRYPTED.
    */
   begin(target: number, slots: SlotTable, compares?: boolean): Promise<number>;
 }

@@ -74,6 +74,8 @@ export class ProgressFile {
     position: at.state,
     value: states.stuck,
   };
+  /** The last entry that an earlier process is known to have applied, even before a reboot. */
+  formerIndex = 0;
   /** Oldest first. */
   private failures: Failure[] = [];
   private place: ProgressPlace | null = null;
@@ -139,6 +141,9 @@ export class ProgressFile {
     const count = Math.min(bytes[at.failureCount], failuresMax);
     this.failures = Array.from({ length: count }, (_, n) => readFailure(bytes, n));
     const state = bytes[at.state];
+    const index = bytes.readDoubleLE(at.index);
+    const hasFailed = this.failureOf(bytes.readBigUInt64LE(at.session), index) !== undefined;
+    this.formerIndex = state === states.idle && !hasFailed ? index : index - 1;
     // The watchdog has synced the file, and the process has not changed it since.
     if (state === states.stuck) this.addFailure("watchdog");
     else if (state === states.running && isSameBoot) this.addFailure("crash");

@@ -120,7 +120,7 @@ export async function runClone(cluster: Cluster, of: Machine): Promise<void> {
   const destination = destinationOf(cluster).clientOf(actor, new Database(actor.name, null));
   const start = async (): Promise<void> => {
     const options = { ...smallOptions, keks: cluster.keks };
-    await convertDirectory("detach", options, deps);
+    await convertDirectory("detach", options, deps, true);
     await (await openNode(options, { ...deps, destination })).close();
   };
   await attempt(cluster, "clone", world.ask(actor, start, retryDeadlineMs));
