@@ -4,13 +4,14 @@
  * is still running, `keys rewrap --add` can save the data. See docs/operations/keks.md.
  * @module
  */
-import type { Alarm } from "../base/alarm.ts";
 import { parseError, StrongroomError } from "../base/errors.ts";
-import { type Kek, wrapBinding } from "../control/deks.ts";
+import { wrapBinding } from "../control/deks.ts";
+import { keksOfRewrap } from "../control/events.ts";
 import type { KeyRow } from "../control/state.ts";
 import type { KekHealth } from "../crypto/kek/health.ts";
 import { isLocal } from "../crypto/kek/kek-set.ts";
 import type { KekProvider } from "../crypto/kek/provider.ts";
+import { missingWrapsRemedy } from "../replica/api/key-api.ts";
 import type { Replica } from "../replica/replica.ts";
 import { checkLockable } from "./kek-lock.ts";
 
@@ -89,20 +90,31 @@ export function probeKeks(
   return kekSet.probe({ clock, random, examine }, which);
 }
 
+/** The open KEKs that the key history shows to have been removed. They may have leaked. */
+export function removedKekIds({ control, node }: Replica): string[] {
+  const isUnused = (id: string) => !control.keys.values().some((row) => isWrappedBy(row, id));
+  const wasUsed = (id: string) =>
+    control.history.events
+      .values()
+      .some(({ kind, detail }) => kind === "rewrap" && keksOfRewrap(detail).includes(id));
+  return node.kekSet.keks.map(({ id }) => id).filter((id) => isUnused(id) && wasUsed(id));
+}
+
 /** Raises an alarm for each mismatch between the configured KEKs and the wrapped keys. */
-export function reportMismatch(rows: Iterable<KeyRow>, keks: readonly Kek[], alarm: Alarm): void {
-  const usable = [...rows].filter(isUsable);
+export function reportMismatch(replica: Replica): void {
+  const { alarm, kekSet } = replica.node;
+  const { keks } = kekSet;
+  const removed = removedKekIds(replica);
+  const usable = [...replica.control.keys.values()].filter(isUsable);
   const named = new Set(usable.flatMap((row) => row.wrappedKeys.map((wrap) => wrap.kekId)));
   for (const kekId of named)
     if (!keks.some((kek) => kek.id === kekId))
       alarm("kek-not-configured", `${kekId} wraps data keys, but the node cannot use it`);
   for (const kek of keks) {
     const lacking = usable.filter((row) => !isWrappedBy(row, kek.id)).map((row) => row.id);
+    const todo = missingWrapsRemedy(kek.id, removed);
     if (lacking.length > 0)
-      alarm(
-        "kek-wraps-missing",
-        `${kek.id} does not wrap key ${lacking.join(", ")}: run keys rewrap --add ${kek.id}`,
-      );
+      alarm("kek-wraps-missing", `${kek.id} does not wrap key ${lacking.join(", ")}: ${todo}`);
   }
 }
 
@@ -119,7 +131,7 @@ export function configureKeks(replica: Replica, specs: readonly string[]): Promi
     checkLockable({ ...replica.node.options, keks: specs });
     await kekSet.configure(specs);
     for (const { error } of kekSet.broken) alarm("kek-broken", error);
-    reportMismatch(control.keys.values(), kekSet.keks, alarm);
+    reportMismatch(replica);
   });
 }
 

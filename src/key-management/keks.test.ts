@@ -15,7 +15,8 @@ import { systemClock } from "../platform/process/clock.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { until } from "../platform/testing/wait.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
-import { healthPages } from "../servers/admin/health.ts";
+import { lineOf } from "../servers/admin/doctor/problem.ts";
+import { healthPages, kekProblems } from "../servers/admin/health.ts";
 import { Providers } from "./testing/providers.ts";
 
 const code = (code: string) => expect.objectContaining({ code });
@@ -244,5 +245,20 @@ test("service: routine checks take turns among many keys, and stay at a broken o
   for (const expected of [true, true, false, false]) expect(await isHealthy()).toBe(expected);
   brokenId = 30;
   expect([await isHealthy("all"), await isHealthy()]).toEqual([false, false]);
+  await node.close();
+});
+
+test("confidentiality: a node advises adding a new KEK, but not a removed one", async () => {
+  const disk = new MemoryDisk();
+  const keks = new Missing();
+  const first = await start(disk, keks, ["test:a", "test:b"]);
+  await first.node.keys.removeKek(fresh(), "test:a");
+  await first.node.close();
+  const { node, alarms } = await start(disk, keks, ["test:a", "test:b", "test:c"]);
+  const reported = kekProblems(node.keys.keyring()).map(lineOf);
+  for (const lines of [alarms, reported]) {
+    expect(lines.join("\n")).toMatch(/test:a does not wrap .*: it was removed/);
+    expect(lines.join("\n").match(/--add \S+/g)).toEqual(["--add test:c"]);
+  }
   await node.close();
 });

@@ -17,10 +17,10 @@ import { purgeRetiredKeys } from "./retirement.ts";
 
 /** Adds the jobs to the replica, which runs them from now on. @throws KEY_POLICY_INVALID. */
 export function startKeyMaintenance(replica: Replica): void {
-  const { options, alarm, kekSet } = replica.node;
-  const { control, state } = replica;
+  const { options } = replica.node;
+  const { state } = replica;
   const policy = parsePolicy(options.rotateAfter ?? []);
-  reportMismatch(control.keys.values(), kekSet.keks, alarm);
+  reportMismatch(replica);
   addRotationJobs(replica, policy);
   if (replica.node.checksKeks) addKekCheckJob(replica);
   addKekRenewalJob(replica);

@@ -15,6 +15,7 @@ import type {
 } from "../replica/api/key-api.ts";
 import { type KeyUsageOf, usageOfAll } from "../replica/keystate/key-usage.ts";
 import type { Replica } from "../replica/replica.ts";
+import { removedKekIds } from "./kek-watch.ts";
 
 const hex16 = (value: bigint): string => value.toString(16).padStart(16, "0");
 
@@ -60,6 +61,7 @@ export function keyringOf(replica: Replica): KeyringInfo {
     keys: keysOf(replica),
     keks: replica.node.kekSet.known(),
     configuredKekIds: node.kekSet.configuredIds,
+    removedKekIds: removedKekIds(replica),
     writers: [...control.writers.values()].map((row) => writerOf(replica, row)),
     rewrites: replica.rewrites.all(),
     state: haltedBy !== null ? "halted" : isStopping ? "stopping" : "serving",

@@ -85,6 +85,8 @@ export interface KeyringInfo {
   readonly keks: readonly KekInfo[];
   /** Ids of the KEKs that the next start would open. `keks` omits removed KEKs. */
   readonly configuredKekIds: readonly string[];
+  /** Those of `keks` that were removed, and that a start or a reload has opened again. */
+  readonly removedKekIds?: readonly string[];
   readonly writers: readonly WriterInfo[];
   readonly rewrites: readonly RewriteInfo[];
   readonly state: "serving" | "halted" | "stopping";
@@ -264,4 +266,12 @@ export interface KeyOperations {
    * Lists the differences between the keyring file and the store. With `apply`, also repairs them.
    */
   resync(request: RequestId, apply: boolean): Promise<Applied & ResyncReport>;
+}
+
+/** What to do about a configured KEK that does not wrap every key. */
+export function missingWrapsRemedy(kekId: string, removedKekIds: readonly string[] = []): string {
+  return removedKekIds.includes(kekId)
+    ? "it was removed, so delete it from the configuration once the removal has succeeded. " +
+        "Add it again only if it has not leaked"
+    : `run keys rewrap --add ${kekId}`;
 }

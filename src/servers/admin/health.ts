@@ -6,7 +6,11 @@
  */
 import { parseError } from "../../base/errors.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
-import type { KeyOperations, KeyringInfo } from "../../replica/api/key-api.ts";
+import {
+  type KeyOperations,
+  type KeyringInfo,
+  missingWrapsRemedy,
+} from "../../replica/api/key-api.ts";
 import { shortageCodes } from "../../replica/prepare/shared-space.ts";
 import { lineOf, type Problem } from "./doctor/problem.ts";
 import type { Page, Pages } from "./pages.ts";
@@ -70,7 +74,7 @@ function leadership(status: NodeStatus, listens: boolean): Page {
  * Finds KEKs that are failing or do not wrap all keys. While the node is running, it has
  * the keys in memory and the data can still be saved, but after a restart it cannot.
  */
-export function kekProblems({ keks, keys }: KeyringInfo): Problem[] {
+export function kekProblems({ keks, keys, removedKekIds }: KeyringInfo): Problem[] {
   const found = keks
     .filter(({ healthy }) => !healthy)
     .map(({ id, provider, reason }): Problem => {
@@ -94,7 +98,7 @@ export function kekProblems({ keks, keys }: KeyringInfo): Problem[] {
       found.push({
         event: "kek-wraps-missing",
         what: `KEK ${id} does not wrap key ${closed.join(", ")}`,
-        todo: `run keys rewrap --add ${id}`,
+        todo: missingWrapsRemedy(id, removedKekIds),
       });
   }
   const opensAll = working.some(({ id }) => sealing.every(({ kekIds }) => kekIds.includes(id)));
