@@ -3,6 +3,8 @@
  * docs/operations/backup.md and docs/operations/restore.md.
  * @module
  */
+
+import { isAbsolute } from "node:path";
 import { describeAuthor } from "../backup/read/authorship.ts";
 import type { Deviation } from "../backup/read/deviations.ts";
 import { parseExpectedHead, requireHead } from "../backup/read/expected-head.ts";
@@ -12,15 +14,18 @@ import { timelineNamed, timelinesAt } from "../backup/read/source.ts";
 import { listTimelines } from "../backup/read/summary.ts";
 import { Timelines } from "../backup/read/timeline.ts";
 import { type Problem, type Verified, verifyTimeline } from "../backup/read/verify.ts";
+import { answerMsMax } from "../backup/write/start.ts";
 import { parseDuration } from "../base/duration.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { type KekSet, openKeks } from "../crypto/kek/kek-set.ts";
+import { requireOutsideDatabases } from "../node/restore/new-directory.ts";
 import { checkTarget, restore } from "../node/restore/restore.ts";
 import { defaultStateDir } from "../node/state-directory.ts";
 import { loadPrimitives } from "../platform/crypto/primitives.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
 import { whereUsable } from "../platform/disk/path-errors.ts";
 import type { BucketOptions } from "../platform/objects/bucket-options.ts";
+import { locateDirectory } from "../platform/objects/directory.ts";
 import { openObjectStore } from "../platform/objects/open.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { keepAliveScheduler, keepingAlive } from "../platform/process/scheduler.ts";
@@ -199,6 +204,9 @@ export function restoreTo(
   const { cacheBytes = defaults.cacheBytes, compress = defaults.compress } = options;
   whereUsable(dataDir, () => checkTarget(new NodeDisk(), dataDir));
   return reading(options, async (timelines, kekSet) => {
+    const { url } = timelines.source.objects;
+    const backup = isAbsolute(url) ? (await locateDirectory(url, answerMsMax)).path : null;
+    whereUsable(dataDir, () => requireOutsideDatabases(new NodeDisk(), dataDir, backup));
     const cuts = await planRestore(timelines, {
       target: timeMs === undefined ? { by: "newest" } : { by: "timeMs", value: timeMs },
       timelines: [timeline].flat(),

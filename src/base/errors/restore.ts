@@ -141,7 +141,7 @@ export const restoreErrors = {
   },
   RESTORE_TARGET_UNSAFE: {
     retryable: false,
-    what: "another user could read or redirect the files that the command writes",
+    what: "the command's files would not be safe at this path, or would disturb a database",
     kept: "nothing was changed",
     todo: "specify a path in a directory that you own, outside the backup and the node's data",
   },

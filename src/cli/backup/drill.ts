@@ -3,26 +3,27 @@
  * @module
  */
 import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { noteDrill } from "../../backup/drills.ts";
 import type { Cut } from "../../backup/read/plan.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { drill } from "../../node/restore/drill.ts";
 import { whereStateUsable } from "../../node/state-directory.ts";
 import { whereUsable } from "../../platform/disk/path-errors.ts";
-import { cutLines, cutsOf, dataDirOf, describe, partsOf, requireOutside } from "./restore.ts";
+import { cutLines, cutsOf, describe, partsOf, requireOutside } from "./restore.ts";
 import type { Session } from "./session.ts";
 
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
 
 /** @throws CONFIG_INVALID, RESTORE_TARGET_UNSAFE. */
 async function workDirOf(session: Session): Promise<string> {
-  const { options, settings } = session;
+  const { options } = session;
   const { disk } = session.context;
   const given = (options.workDir as string | undefined) ?? tmpdir();
   const workDir = whereUsable(given, () => disk.realPath(given));
   if (whereUsable(given, () => disk.status(workDir))?.kind !== "directory")
     throw new StrongroomError("CONFIG_INVALID", `--work-dir: ${given} is not a directory`);
-  await requireOutside(session, workDir, dataDirOf(disk, settings));
+  await requireOutside(session, join(workDir, "strongroom-drill"));
   return workDir;
 }
 

@@ -11,19 +11,17 @@ import { type Cut, planRestore } from "../../backup/read/plan.ts";
 import { headOf } from "../../backup/read/summary.ts";
 import { answerMsMax } from "../../backup/write/start.ts";
 import { StrongroomError } from "../../base/errors.ts";
-import type { Disk } from "../../base/ports.ts";
 import { formatSlots } from "../../base/slots.ts";
 import { checkFile, exportRdb } from "../../node/restore/export.ts";
+import { requireOutsideDatabases } from "../../node/restore/new-directory.ts";
 import { checkTarget, type RestoredGroup, restore } from "../../node/restore/restore.ts";
 import { whereUsable } from "../../platform/disk/path-errors.ts";
 import { locateDirectory } from "../../platform/objects/directory.ts";
-import { folders } from "../../replica/api/data-directory.ts";
 import { clockStepMsMax } from "../../replica/propose/clock-vote.ts";
 import { type Dialect, timedHashVersion } from "../../state/commands/rdb/timed-hash.ts";
 import type { Options } from "../admin/target.ts";
 import { commandLine } from "../command-line.ts";
 import { policiesOf } from "../settings/drill.ts";
-import type { Settings } from "../settings/resolve.ts";
 import { renderBytes, renderTable } from "../table.ts";
 import { readPlanFile, writePlanFile } from "./plan-file.ts";
 import { listOf, type Session } from "./session.ts";
@@ -132,32 +130,17 @@ export function partsOf({ settings, context, source, kekSet }: Session) {
 }
 
 /**
- * Checks that a path is outside the destination and these directories. Hazard: the destination may
- * be a mount from a lost site, where a synchronous call would never return.
+ * Checks that a path is outside the destination and all data directories. Hazard: the destination
+ * may be a mount from a lost site, where a synchronous call would never return.
  * @throws RESTORE_TARGET_UNSAFE, and the errors of `whereUsable`.
  */
 export async function requireOutside(
   { context: { disk }, source }: Session,
   path: string,
-  others: readonly string[] = [],
 ): Promise<void> {
   const { url } = source.objects;
-  const destination = isAbsolute(url) ? [(await locateDirectory(url, answerMsMax)).path] : [];
-  whereUsable(path, () => {
-    for (const other of [...destination, ...others.map((one) => disk.realPath(one))])
-      if (`${disk.realPath(path)}/`.startsWith(`${other}/`))
-        throw new StrongroomError("RESTORE_TARGET_UNSAFE", `${path} must be outside ${other}`);
-  });
-}
-
-/** The node's data directory, if it is on this machine. */
-export function dataDirOf(disk: Disk, { "data-dir": dataDir }: Settings): string[] {
-  try {
-    return disk.status(`${dataDir}/${folders.store}`) === null ? [] : [dataDir];
-  } catch {
-    // A user who cannot access it cannot write to it either.
-    return [];
-  }
+  const backup = isAbsolute(url) ? (await locateDirectory(url, answerMsMax)).path : null;
+  whereUsable(path, () => requireOutsideDatabases(disk, path, backup));
 }
 
 /** The groups that this command writes. */
@@ -256,9 +239,9 @@ export function printRestored(
 
 /** @returns the exit status. */
 export async function exportCommand(session: Session): Promise<number> {
-  const { context, options, settings, source } = session;
+  const { context, options, source } = session;
   const file = options.rdb as string;
-  await requireOutside(session, file, dataDirOf(context.disk, settings));
+  await requireOutside(session, file);
   whereUsable(file, () => checkFile(context.disk, file));
   const cuts = await cutsOf(session);
   const { sizes, deps } = partsOf(session);

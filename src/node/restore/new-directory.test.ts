@@ -1,7 +1,7 @@
 // Goal: a restore writes neither over existing data nor into another user's directory.
 import { expect, test } from "vitest";
 import { diskOf } from "../../platform/testing/durability.ts";
-import { requireVacant } from "./new-directory.ts";
+import { requireOutsideDatabases, requireVacant } from "./new-directory.ts";
 
 test.for([
   [true, 0o1777, true],
@@ -29,5 +29,27 @@ test.for(["/data", "/data/other", "/data/lock", "/data/group-0/other"])(
     expect(() => requireVacant(disk, "/space/data", (name) => name === "group-0")).toThrow(
       "RESTORE_TARGET_NOT_EMPTY",
     );
+  },
+);
+
+const places = {
+  "/srv/data/lock": "",
+  "/srv/data/store/1": "",
+  "/srv/store/1": "",
+  "/backup/": "",
+};
+
+test.for(["/srv/data/dump.rdb", "/srv/data/store/new/copy", "/backup", "/backup/copy"])(
+  "target: a path in a data directory or in the backup is refused (%s)",
+  (path) => {
+    const check = () => requireOutsideDatabases(diskOf(places), path, "/backup");
+    expect(check).toThrow("RESTORE_TARGET_UNSAFE");
+  },
+);
+
+test.for(["/srv/data", "/srv/data-2", "/srv/store/copy", "/backup-2"])(
+  "target: a path beside them, or a directory to resume, is accepted (%s)",
+  (path) => {
+    expect(() => requireOutsideDatabases(diskOf(places), path, "/backup")).not.toThrow();
   },
 );

@@ -5,7 +5,7 @@
  * as well as one left by a killed restore.
  * @module
  */
-import { dirname, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
 import { folders, isStandby, markUsed, ofVolumes } from "../../replica/api/data-directory.ts";
@@ -33,6 +33,24 @@ export function requireNotPlanted(disk: Disk, path: string): void {
     if (disk.status(place)?.isForeign && ((parent?.mode ?? 0) & 0o002) !== 0)
       throw new StrongroomError("RESTORE_TARGET_UNSAFE", `${place} belongs to another user`);
   }
+}
+
+/**
+ * An export would leave plaintext in a node's data directory, and a directory in its store would
+ * prevent its next start.
+ * @param backup - The real path of the backup, if that is a directory.
+ * @throws RESTORE_TARGET_UNSAFE.
+ */
+export function requireOutsideDatabases(disk: Disk, path: string, backup: string | null): void {
+  const has = (place: string, name: string) => disk.status(join(place, name))?.kind;
+  const isDataDir = (place: string): boolean =>
+    disk.status(place)?.kind === "directory" &&
+    has(place, folders.lock) === "file" &&
+    has(place, folders.store) === "directory";
+  const real = disk.realPath(path);
+  for (let place = real; place !== dirname(place); place = dirname(place))
+    if (place === backup || (place !== real && isDataDir(place)))
+      throw new StrongroomError("RESTORE_TARGET_UNSAFE", `${path} must be outside ${place}`);
 }
 
 /**
