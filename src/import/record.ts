@@ -3,10 +3,11 @@
  * with the data. The import deletes the key when it finishes.
  * @module
  */
+import { importRecordKey } from "../state/commands/import-record.ts";
 import type { RedisClient } from "./client.ts";
 
 /** The record keys of additional routes have this key as a prefix. */
-export const recordKey = "strongroom:import";
+export const recordKey = importRecordKey;
 
 const recordKeys = /^strongroom:import(:\d+)?(:\{\d+\})?$/;
 const recordKeyBytesMax = 48;

@@ -9,11 +9,12 @@ import { type RetryPolicy, retry } from "../base/retry.ts";
 import { slotCount } from "../base/slots.ts";
 import { keepAliveTime } from "../platform/process/scheduler.ts";
 import { ReplyError } from "../resp/values.ts";
+import { ownedName } from "../state/commands/import-record.ts";
 import { databasesMax } from "../state/keyspace/encoding-limits.ts";
 import { RedisClient, replyText, sideError } from "./client.ts";
 import { recordKey } from "./record.ts";
 import { checkStop, type ImportRequest, type Report } from "./report.ts";
-import { clusterShards, locate, owns, type Shard, wholeShard, withClient } from "./shards.ts";
+import { clusterShards, locate, type Shard, wholeShard, withClient } from "./shards.ts";
 
 /** The target may be unreachable for this long, for example during a restart or a failover. */
 export const retryDeadlineMs = 300_000;
@@ -147,12 +148,10 @@ export class Target {
   lanesOf(source: Route["source"], nth = 0): Route[] {
     const name = nth === 0 ? recordKey : `${recordKey}:${nth}`;
     return this.groups.map((group) => {
-      let key = name;
-      for (let n = 0; !owns(group, Buffer.from(key)); n++) key = `${name}:{${n}}`;
       return {
         group,
         source,
-        recordKey: key,
+        recordKey: ownedName(name, group.slots),
         databaseCount: this.databaseCount,
         skips: this.skips,
       };

@@ -470,3 +470,28 @@ test("eviction: a script that swaps databases costs no key without an expiry", a
   await until(() => engine.statistics.dataSize().bytes <= 100_000);
   expect(await left("k", 50)).toBe(50);
 });
+
+test("eviction: an unfinished import loses no key, also after a restart", async () => {
+  const disk = new MemoryDisk();
+  const first = await start("allkeys-lru", disk);
+  first.limitTo(0);
+  await first.run("set", "strongroom:import", "{}");
+  await first.fill("a", 300);
+  await first.node.close();
+  const { run, left, node, settled } = await start("allkeys-lru", disk);
+  await pause(2000);
+  expect(await run("set", "more", "1")).toBe(oom);
+  expect([await left("a", 300), node.status().isImporting]).toEqual([300, true]);
+  await run("del", "strongroom:import");
+  expect(node.status().isImporting).toBeUndefined();
+  await settled();
+  expect(await run("set", "more", "1")).toBe("+OK\r\n");
+});
+
+test("eviction: keys that only resemble the record of an import do not stop it", async () => {
+  const { run, fill, node, settled } = await start("allkeys-lru");
+  await run("set", "strongroom:imported", "1");
+  expect(await fill("a", 300)).not.toContain(oom);
+  await settled();
+  expect(node.status().isImporting).toBeUndefined();
+});

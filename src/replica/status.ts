@@ -40,6 +40,7 @@ interface StatusSource {
   readonly databases: Databases;
   readonly flusher: Flusher;
   readonly maintenance: { readonly stalls: { readonly isStalled: boolean } };
+  readonly memory: { readonly imports: { isUnfinished(): boolean } };
   readonly state: StateView;
   readonly jobs: Pick<JobRunner, "failing">;
   readonly search: { readonly isRebuilding: boolean };
@@ -91,6 +92,7 @@ export function statusOf(group: StatusSource): NodeStatus {
   const auditKey = node.keystore.auditSigner(control.active("peer")?.id ?? 0)?.publicKey;
   const oldKeys = oldFormatKeys(group).map(({ id }) => id);
   const limits = nearLimits(control, databases);
+  const isImporting = state === "serving" && group.memory.imports.isUnfinished();
   const failingJobs = group.jobs.failing;
   return {
     nodeId: document.nodeId,
@@ -122,6 +124,7 @@ export function statusOf(group: StatusSource): NodeStatus {
     featureLevelMax: node.build.levelMax,
     ...(oldKeys.length === 0 ? {} : { oldFormatKeys: oldKeys }),
     ...(limits.length === 0 ? {} : { nearLimits: limits }),
+    ...(isImporting && { isImporting }),
     ...(auditKey === undefined ? {} : { auditKey }),
     ...(failingJobs.length === 0 ? {} : { failingJobs }),
     ...(redisReplicas === null ? {} : { redisReplicas }),

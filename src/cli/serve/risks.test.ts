@@ -154,6 +154,11 @@ test("risks: each counter that is running out is reported", () => {
   expect(found[0].todo).toContain("retire");
 });
 
+test("risks: an import is reported until it has finished", () => {
+  expect(brief(risks({}, { isImporting: true }))).toBe("unfinished-import serious");
+  expect(risks({}, { isImporting: undefined })).toEqual([]);
+});
+
 test("risks: overruled options are named", () => {
   expect(risks({}, { overruled: [] })).toEqual([]);
   const found = risks({}, { overruled: ["requirepass", "maxmemory"] });

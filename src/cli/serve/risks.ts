@@ -135,6 +135,7 @@ export interface RiskFacts {
   readonly featureLevel: number;
   readonly oldFormatKeys?: readonly number[] | undefined;
   readonly nearLimits?: readonly NearLimit[] | undefined;
+  readonly isImporting?: boolean | undefined;
   readonly maySwapInPlaintext: boolean;
   readonly certificates: readonly CertificateExpiry[];
   readonly keyring: Pick<KeyringInfo, "keys">;
@@ -157,13 +158,14 @@ export function riskFacts(
   listening: { readonly redis?: RedisServer; overruled?(): readonly string[] } | null,
 ): RiskFacts {
   const redis = listening?.redis ?? null;
-  const { backup, cluster, erasure, featureLevel, oldFormatKeys, nearLimits } =
+  const { backup, cluster, erasure, featureLevel, oldFormatKeys, nearLimits, isImporting } =
     node.metrics().status;
   return {
     nowMs: clock.nowMs(),
     featureLevel,
     oldFormatKeys,
     nearLimits,
+    isImporting,
     keyring: node.keys.keyring(),
     maySwapInPlaintext: maySwapInPlaintext(disk),
     certificates: usedCertificates.list(),
@@ -287,6 +289,21 @@ function limitRisks({ nearLimits = [] }: RiskFacts): Found {
     level: "serious",
     ...limitTexts[limit],
   }));
+}
+
+function importRisks({ isImporting }: RiskFacts): Found {
+  return [
+    isImporting === true && {
+      name: "unfinished-import",
+      level: "serious",
+      what:
+        "an import has not finished, so keys may be missing or be overwritten, and they neither " +
+        "expire nor are evicted",
+      todo:
+        "before applications use this database, repeat `strongroom import` with --finish. If " +
+        "they already do, or the source is gone, use --without-source instead",
+    },
+  ];
 }
 
 function optionRisks({ overruled = [] }: RiskFacts): Found {
@@ -456,6 +473,7 @@ export function risksOf(settings: Settings, placement: readonly Risk[], facts: R
     ...erasureRisks(facts),
     ...levelRisks(facts),
     ...limitRisks(facts),
+    ...importRisks(facts),
   ].filter((one) => one !== false);
   return found.filter(({ name }) => !settings["accept-risk"].includes(name));
 }

@@ -89,6 +89,8 @@ export interface NodeStatus {
   readonly oldFormatKeys?: readonly number[];
   /** Absent if there are none. The admin port reports them as risks instead. */
   readonly nearLimits?: readonly NearLimit[];
+  /** Present while an import is unfinished. The admin port reports it as a risk instead. */
+  readonly isImporting?: true;
   /** Absent for a node with an embedded log. */
   readonly cluster?: ClusterStatus;
   /** Absent until the node is serving. */

@@ -33,6 +33,7 @@ export const riskAreas = {
   "no-drill": "backup",
   "old-feature-level": "service",
   "near-limit": "service",
+  "unfinished-import": "service",
 } as const;
 
 export type RiskName = keyof typeof riskAreas;
