@@ -55,6 +55,8 @@ import { keepAliveScheduler, keepingAlive, systemScheduler } from "./platform/pr
 import type { NodeStatus, RotateResult } from "./replica/api/api.ts";
 import type { ErasureStatus } from "./replica/api/erasure-api.ts";
 import { ReplyError } from "./resp/values.ts";
+import { type Risk, riskAreas } from "./servers/admin/doctor/risks.ts";
+import type { RedisServer } from "./servers/redis/server/server.ts";
 import { CommandError } from "./state/keyspace/errors.ts";
 
 export type { ErrorCode } from "./base/errors.ts";
@@ -202,7 +204,10 @@ export class Strongroom extends Database {
     const checked = checkedListenOptions(options);
     // The rules from earlier `setUser` calls must already apply to the first client.
     await this.#session.alone(() => {});
-    return this.#listeners.listen(checked);
+    const listener = await this.#listeners.listen(checked);
+    if ("port" in listener)
+      reportListenerRisks(this.#node, this.#session.server.redis, listener, checked.tls);
+    return listener;
   }
 
   /**
@@ -240,10 +245,17 @@ export class Strongroom extends Database {
   /**
    * Deletes the keys with these prefixes in all databases. An erasure cycle then removes them from
    * the files. Stop writing such keys first. Resolves when they are deleted.
+   * @param prefixes - A string must not end in a digit, because `user:4` also matches `user:42`.
    * @returns the id of the erasure, and the number of keys.
    * @throws StrongroomError ERASE_REFUSED, ERASE_BLOCKED.
    */
   async erase(...prefixes: (string | Uint8Array)[]): Promise<{ id: string; keys: number }> {
+    if (prefixes.some((one) => typeof one === "string" && /\d$/.test(one)))
+      throw new StrongroomError(
+        "ERASE_REFUSED",
+        "a prefix ends in a digit, so it also matches longer numbers, as `user:4` matches " +
+          "`user:42`: append your separator, or pass the prefix as a Buffer if you mean that",
+      );
     const { erasure } = this.#node;
     const id = systemRandom.public(16).toString("hex");
     const bytes = prefixes.map((one) => (typeof one === "string" ? Buffer.from(one) : one));
@@ -353,21 +365,37 @@ export async function open(options: OpenOptions): Promise<Strongroom> {
   }
 }
 
-/** Warns of the risks that `serve` would log, except for swap, which the application controls. */
-async function reportRisks(node: StrongroomNode, options: Placed): Promise<void> {
-  const settings = { ...settingsOfOptions(options), "accept-risk": ["swap"] };
-  const context = { disk: new NodeDisk(), clock: systemClock, environment: process.env };
-  const placement = await placementRisks(context, settings);
-  for (const { name, level, what, todo } of risksOf(
-    settings,
-    placement,
-    riskFacts(context, node, null),
-  ))
+const riskContext = () => ({ disk: new NodeDisk(), clock: systemClock, environment: process.env });
+
+function warnOf(risks: readonly Risk[]): void {
+  for (const { name, level, what, todo } of risks)
     if (level !== "advisory")
       process.emitWarning(`Strongroom: ${what} [${name}]`, {
         code: "STRONGROOM_RISK",
         detail: todo,
       });
+}
+
+/** Warns of the risks that `serve` would log, except for swap, which the application controls. */
+async function reportRisks(node: StrongroomNode, options: Placed): Promise<void> {
+  const settings = { ...settingsOfOptions(options), "accept-risk": ["swap"] };
+  const context = riskContext();
+  const placement = await placementRisks(context, settings);
+  warnOf(risksOf(settings, placement, riskFacts(context, node, null)));
+}
+
+/** Warns of the risks that `serve` would log for such a port. */
+function reportListenerRisks(
+  node: StrongroomNode,
+  redis: RedisServer,
+  { host, port }: TcpListener,
+  tls: ListenOptions["tls"],
+): void {
+  const ports = tls === undefined ? { port } : { port: 0, "tls-port": port };
+  const authority = tls?.ca === undefined ? {} : { "tls-ca": tls.ca };
+  const settings = { ...settingsOfOptions({}), bind: [host], ...ports, ...authority };
+  const risks = risksOf(settings, [], riskFacts(riskContext(), node, { redis }));
+  warnOf(risks.filter(({ name }) => riskAreas[name] === "access"));
 }
 
 async function openPlaced(options: Placed, temporary: TemporaryPlace | null): Promise<Strongroom> {

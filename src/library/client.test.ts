@@ -79,3 +79,32 @@ test("order: many transactions that only read can wait for one write", async () 
   expect(process.threadCpuUsage(before).user / 1000).toBeLessThan(5000);
   await db.close();
 });
+
+test.each([["off"], ["-blpop"], ["resetkeys"], [null]])(
+  "users: a blocked call gets no element after its permission is revoked (%s)",
+  async (rule) => {
+    const { db } = await opened();
+    for (const name of ["ann", "bob"]) await db.setUser(name, "on", "~*", "+@all");
+    const calls = Promise.allSettled(["ann", "bob"].map((n) => db.as(n).execute("BLPOP", "q", 0)));
+    await db.setUser("bob", "-get");
+    await (rule === null ? db.deleteUser("ann") : db.setUser("ann", rule));
+    await db.execute("RPUSH", "q", "a", "b");
+    expect(await calls).toMatchObject([{ status: "rejected" }, { value: ["q", "a"] }]);
+    await db.close();
+  },
+);
+
+test("erase: a string that ends in a digit is refused", async () => {
+  const { db, run } = await opened();
+  await run("SET user:4:name a;SET user:42:name b");
+  await expect(db.erase("cart:4:", "user:4")).rejects.toThrow("ERASE_REFUSED");
+  expect(await db.execute("DBSIZE")).toBe(2);
+  await db.close();
+});
+
+test("erase: a separator or a Buffer is accepted", async () => {
+  const { db, run } = await opened();
+  await run("SET user:4:name a;SET user:42:name b;SET v12 c");
+  expect(await db.erase("user:4:", Buffer.from("v1"))).toMatchObject({ keys: 2 });
+  await db.close();
+});

@@ -177,7 +177,7 @@ export class LibraryClient implements Client {
     const command = this.prepared(words);
     if ("entry" in command) return this.alone(() => this.askServer(user, command));
     const start = (call: Call): boolean =>
-      this.run(call, this.clientOf(user), db, this.permitted(user, db, command));
+      this.run(call, user, db, this.permitted(user, db, command));
     return this.enqueue(start, { ...command, db });
   }
 
@@ -343,7 +343,8 @@ export class LibraryClient implements Client {
     this.pump();
   }
 
-  private run(call: Call, client: Client, db: number, command: Prepared): boolean {
+  private run(call: Call, name: string | null, db: number, command: Prepared): boolean {
+    const client = this.clientOf(name);
     const { spec: named, args, user } = command;
     const { engine } = this.node;
     const { diskWait } = this;
@@ -354,7 +355,7 @@ export class LibraryClient implements Client {
       (isWrite(spec) && !(this.idle && engine.changesNothing(client, spec, db, args, diskWait)))
     ) {
       if (engine.busy) return this.awaitReady();
-      if (blocks) return this.block(call, client, spec, db, args);
+      if (blocks) return this.block(call, name, db, { ...command, spec });
       return this.submit(call, () => engine.write(client, spec, db, args, user, diskWait));
     }
     if (!this.idle) return false;
@@ -386,33 +387,44 @@ export class LibraryClient implements Client {
     return isAccepted;
   }
 
-  /** A blocking command has a client of its own, because its reply may follow later replies. */
-  private block(
-    call: Call,
-    { userName }: Client,
-    spec: CommandSpec,
-    db: number,
-    args: Args,
-  ): boolean {
+  /**
+   * A blocking command has a client of its own, because its reply may follow later replies. It ends
+   * when its user loses the permission.
+   */
+  private block(call: Call, user: string | null, db: number, command: Prepared): boolean {
+    const { engine } = this.node;
     const reply = new ValueReply();
-    const parked = (): void => {
+    let detach: (() => void) | undefined;
+    const release = (): void => {
       // The engine is in the middle of a command, so no read may run now.
       if (this.blocking.delete(call)) queueMicrotask(() => this.pump());
     };
-    const completed = (): void => {
-      settle(call, reply.take());
-      parked();
+    const userChanged = (): void => {
+      try {
+        this.permitted(user, db, command);
+      } catch {
+        engine.blocked.end(client, "forbidden");
+      }
     };
-    const client = { userName, reply, closed: false, hasDeferredReads: true, completed, parked };
-    const { engine } = this.node;
-    const outcome = engine.write(
-      { ...client, readReady() {} },
-      spec,
-      db,
-      args,
-      null,
-      this.diskWait,
-    );
+    const client: Client = {
+      userName: this.clientOf(user).userName,
+      reply,
+      closed: false,
+      hasDeferredReads: true,
+      readReady() {},
+      parked() {
+        if (user !== null) detach ??= engine.attach({ userChanged });
+        // A client of a listener may have changed the user since the command was submitted.
+        queueMicrotask(userChanged);
+        release();
+      },
+      completed() {
+        detach?.();
+        settle(call, reply.take());
+        release();
+      },
+    };
+    const outcome = engine.write(client, command.spec, db, command.args, null, this.diskWait);
     if (outcome === "proposed") this.blocking.add(call);
     return outcome !== "waiting";
   }

@@ -56,3 +56,13 @@ test("library: a key beside the data is a warning, and a lost directory an event
     fs.renameSync("rooms", "elsewhere");`);
   expect(output).toMatch(/kek-with-data.*the application has survived [A-Z_]+/s);
 });
+
+test("library: a port without TLS is a warning, unless it is local", async () => {
+  const { output } = await run(`
+    await using db = await open(places);
+    await db.listen({ port: 0, password: "a long password" });
+    await new Promise((resolve) => setImmediate(resolve));
+    console.error("local");
+    await (await db.listen({ port: 0, host: "0.0.0.0", password: "a long password" })).close();`);
+  expect(output).toMatch(/^local\n.*STRONGROOM_RISK.*\[no-tls\]/);
+});
