@@ -222,7 +222,7 @@ export class SettingHistory {
     return [fileRow, this.ownFileRow].some((name) => this.rows.get(name) === digest);
   }
 
-  /** True if a node of 1.0.0-rc.4 may have the newest file, and know it only from the group's row. */
+  /** True if a 1.0.0-rc.4 node may have the newest file, and know it only from the group's row. */
   get needsNewestFile(): boolean {
     const newest = this.rows.get(fileRow);
     const isOfOther = (name: string) => name.startsWith(`${fileRow} `) && name !== this.ownFileRow;

@@ -92,7 +92,7 @@ test("upgrade: the options of a follower do not replace those of an older leader
   expect(await everywhere((node) => parameterOf(node, "protected-mode"))).toBe("yes");
 });
 
-test("group options: the removal of a joining node's overruled option changes nothing", async () => {
+test("group options: removing a joining node's overruled option changes nothing", async () => {
   await startWith(nodes[0], { parameters: { maxmemory: "7" } });
   await startWith(nodes[1], { parameters: { maxmemory: "1" }, isJoining: true });
   await startWith(nodes[1], {});

@@ -80,8 +80,8 @@ export class StartupPlan {
   }
 
   /**
-   * Every start records its parameters, so a node with that record has lacked the other parts. After
-   * a restore, that start may have been only a look at the data, which decides nothing about them.
+   * Every start records its parameters, so a node with that record has lacked the other parts.
+   * After a restore, that start may have been only a look at the data, which decides nothing.
    */
   private previousStart(set: OptionSet): Start | null {
     const { history } = this.users;
