@@ -7,7 +7,7 @@
 
 import { isRecovering } from "../backup/write/author.ts";
 import { checkRecovery } from "../backup/write/recovery.ts";
-import { requireCurrentSoleVoter, requireNoSuccessor } from "../backup/write/start.ts";
+import { requireCurrentLog, requireNoSuccessor } from "../backup/write/start.ts";
 import { assert } from "../base/assert.ts";
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { peerKeyIdOf, requirePeerKey } from "../cluster/document.ts";
@@ -279,7 +279,7 @@ export class MemberOpening {
     await this.received.remove();
     if (membership.follows) confirmReplayed(node.keeper.document, control, encryption);
     if (!this.hasJoined) await requireNoSuccessor(replica);
-    if (membership.leads) await requireCurrentSoleVoter(replica);
+    if (membership.leads) await requireCurrentLog(replica);
     await membership.meetGroups();
     const removal = this.hasJoined ? null : await membership.removal();
     if (removal !== null) throw removal;

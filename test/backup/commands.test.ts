@@ -261,3 +261,14 @@ test("an old timeline gets another KEK, reports its corruption, and is deleted",
   expect(existsSync(join(copy, "0"))).toBe(false);
   rmSync(copy, { recursive: true });
 });
+
+test("restore: it warns that the original may be running, unless that has stopped", async () => {
+  const flags = ["--backup", join(folder, "live")];
+  const original = new Server({ flags });
+  const restore = () => new Server({ kek: original.kek }).run("backup", "restore", ...flags);
+  await original.start();
+  await until(async () => (await restore()).output.includes("the original may still be running"));
+  await original.stop();
+  const { status, output } = await restore();
+  expect([status, output.includes("may still be running")]).toEqual([0, false]);
+});

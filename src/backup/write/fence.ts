@@ -9,6 +9,8 @@
  * - Otherwise, only this node refuses to serve, and it records nothing. If the successor is real,
  *   each of the others finds it too.
  *
+ * The log also stops if etcd has been restored to a state that is older than the backup.
+ *
  * See docs/decisions/0550-copies-and-successors.md.
  * @module
  */
@@ -22,7 +24,14 @@ import { describeAuthor } from "../read/authorship.ts";
 import { readTimelineRow } from "../timeline-row.ts";
 import { askOthers, orNull, requireFollowing, viewMsMax } from "./other-nodes.ts";
 import { type Successor, successorIn } from "./successor.ts";
-import { readHead } from "./writer-epochs.ts";
+import type { TimelineMatch } from "./timeline-match.ts";
+import {
+  orUnreadable,
+  type Reader,
+  type ReadRecord,
+  readAuthor,
+  readHead,
+} from "./writer-epochs.ts";
 
 /**
  * What a node finds at its own destination. `intact`: the group's timeline, without a successor.
@@ -55,6 +64,34 @@ export const timelineViewCall = definePeerCall(
     return (await viewOf(replica).catch(orNull)) ?? "no-objection";
   },
 );
+
+/** A record from after the start may be a clone's, which must not stop its original. */
+export function predatesStart({ node }: BackupReplica, { content }: ReadRecord): boolean {
+  return content.timeMs < node.clock.nowMs() - (node.clock.monotonicMs() - node.startedMs);
+}
+
+/**
+ * Stops the log if the group itself has backed up entries that an external etcd no longer has. To
+ * a node that was down since before them, such an etcd looks intact. A recovery starts a new
+ * generation, so the writes that it has given up do not count.
+ * @throws LOG_LOST if it has stopped the log; LOG_UNREACHABLE, DESTINATION_*, KEK_*.
+ */
+export async function stopIfLogRestored(
+  replica: BackupReplica,
+  reader: Reader,
+  match: TimelineMatch,
+): Promise<void> {
+  const { cluster, keeper } = replica.node;
+  if (cluster === null || cluster.machine !== undefined || match.kind !== "diverged") return;
+  const { newerHead } = match;
+  if (newerHead === undefined || !predatesStart(replica, newerHead)) return;
+  const author = await orUnreadable(readAuthor(reader, newerHead));
+  const { historyId, generation } = keeper.document;
+  if (author?.historyId !== historyId || author.generation !== generation) return;
+  if (!(await stopLogOf(cluster.root, keeper.document))) return;
+  const detail = `the backup has entries up to ${newerHead.content.lastIndex} that etcd lacks`;
+  throw new StrongroomError("LOG_LOST", `${detail}, so etcd may have been restored`);
+}
 
 /**
  * @returns BACKUP_OF_RECOVERY if this node must stop; MACHINE_SUPERSEDED or BACKUP_SUPERSEDED if

@@ -20,7 +20,7 @@ import { freshMsMax, hasShortWait } from "./author.ts";
 import { Bases } from "./bases.ts";
 import { Chain, noteInRow } from "./chain.ts";
 import { type BackupContext, firstError, Scope } from "./context.ts";
-import { giveWayTo } from "./fence.ts";
+import { giveWayTo, predatesStart, stopIfLogRestored } from "./fence.ts";
 import { KeyCoverage } from "./key-coverage.ts";
 import { LogRetention } from "./log-retention.ts";
 import { Maintenance } from "./maintenance.ts";
@@ -222,7 +222,7 @@ export class LeaderBackup {
   private async stopIfOutdated(match: TimelineMatch & { kind: "diverged" }): Promise<void> {
     const { replica, destination } = this.context;
     const { node } = replica;
-    const { reason, successor, aheadAtMs = Infinity } = match;
+    const { reason, successor, newerHead } = match;
     const { monotonicMs } = this.scope;
     const isFirst = destination.timelines === 0;
     if (isFirst && node.options.backupNewTimeline === true) return;
@@ -234,9 +234,10 @@ export class LeaderBackup {
       node.alarm("superseded", refusal, refusal.explain());
       throw replica.applier.halt(refusal);
     }
-    // A record from after the start may be a clone's, which must not stop its original.
-    const startMs = node.clock.nowMs() - (monotonicMs - node.startedMs);
-    if (node.cluster === null && isFirst && aheadAtMs < startMs) throw replica.applier.halt(reason);
+    if (!isFirst || newerHead === undefined) return;
+    if (node.cluster === null && predatesStart(replica, newerHead))
+      throw replica.applier.halt(reason);
+    await stopIfLogRestored(replica, this.scope.reader, match);
   }
 
   /** Looks for keys, because a few records may have followed the loss of the timeline. */

@@ -20,7 +20,7 @@ import type { BackupReplica } from "../backup-replica.ts";
 import { headNumberOf } from "../read/listing.ts";
 import { readTimelineRow } from "../timeline-row.ts";
 import { type OtherWriter, otherWriter } from "./author.ts";
-import { giveWayTo } from "./fence.ts";
+import { giveWayTo, stopIfLogRestored } from "./fence.ts";
 import { pollMs, watchMs } from "./old-timelines.ts";
 import { type Successor, successorIn } from "./successor.ts";
 import { matchTimeline, otherTimelines } from "./timeline-match.ts";
@@ -81,7 +81,7 @@ async function check(
     const final = ["BACKUP_AHEAD", "DESTINATION_DRIVER_MISSING", "DESTINATION_UNSUITABLE"] as const;
     // The writer will run into any other problem again, and raise the alarm then.
     if (!isStrongroomError(error) || options.backupRequired === true) throw error;
-    if (isStrongroomError(error, ...final)) throw error;
+    if (isStrongroomError(error, "LOG_LOST", ...final)) throw error;
     return false;
   }
 }
@@ -143,16 +143,19 @@ export async function requireOwnHead(replica: BackupReplica): Promise<boolean> {
 
 /**
  * For a node that has become the leader at startup. If its machine is the only voter, an old copy
- * of that machine has a quorum by itself, so it is checked like a single node.
- * @throws BACKUP_AHEAD, DESTINATION_*.
+ * of that machine has a quorum by itself, so it is checked like a single node. An external etcd
+ * may be an old copy too.
+ * @throws BACKUP_AHEAD; LOG_LOST, after which the node waits; DESTINATION_*.
  */
-export async function requireCurrentSoleVoter(replica: BackupReplica): Promise<void> {
+export async function requireCurrentLog(replica: BackupReplica): Promise<void> {
   const { node } = replica;
   const file = node.cluster?.machine?.file;
-  if (file?.state !== "member" || file.voters.length > 1 || node.options.backupNewTimeline) return;
+  const isSoleVoter = file?.state === "member" && file.voters.length <= 1;
+  if ((file !== undefined && !isSoleVoter) || node.options.backupNewTimeline) return;
   await check(node, async (objects, signal) => {
     const reader = { objects, signal, primitives: node.primitives, keks: node.kekSet.keks };
     const match = await matchTimeline(replica, reader, groupOf(node));
+    if (!isSoleVoter) return stopIfLogRestored(replica, reader, match);
     if (match.kind === "diverged" && match.reason.code === "BACKUP_AHEAD") throw match.reason;
   });
 }

@@ -35,15 +35,15 @@ export type TimelineMatch =
   | {
       readonly kind: "diverged";
       readonly reason: StrongroomError;
-      /** The time of the head, if that record is authentic and this data lacks its history. */
-      readonly aheadAtMs?: number;
+      /** The head, if that record is authentic and this data lacks its history. */
+      readonly newerHead?: ReadRecord;
       /** See `successorIn`. */
       readonly successor?: Successor;
     };
 
 const ahead = (
   detail: string,
-  proof?: { aheadAtMs: number } | { successor: Successor },
+  proof?: { newerHead: ReadRecord } | { successor: Successor },
 ): TimelineMatch => {
   return { kind: "diverged", reason: new StrongroomError("BACKUP_AHEAD", detail), ...proof };
 };
@@ -107,7 +107,7 @@ async function compare(replica: BackupReplica, head: ReadRecord): Promise<Timeli
   const writerEpoch = typeof row === "string" ? 0 : row.writerEpoch;
   const name = `timeline ${header.timeline}`;
   const { lastIndex, usedWriterEpoch, logDigest } = content;
-  const proof = { aheadAtMs: content.timeMs };
+  const proof = { newerHead: head };
   if (!equalBytes(header.database, replica.place.cluster))
     return ahead(`${name} belongs to another database`);
   if (lastIndex > replica.log.last)

@@ -4,6 +4,7 @@
  */
 
 import { isAbsolute } from "node:path";
+import { activityOf } from "../../backup/read/authorship.ts";
 import type { ErasureChoices } from "../../backup/read/erasures.ts";
 import { parseExpectedHead } from "../../backup/read/expected-head.ts";
 import { renderMs, type Target } from "../../backup/read/overview.ts";
@@ -202,6 +203,12 @@ export async function restoreCommand(session: Session): Promise<number> {
   const { sizes, deps } = partsOf(session);
   const cluster = options.cluster === true;
   const restored = await restore({ ...sizes, dataDir, cuts, cluster }, deps);
+  const nowMs = context.clock.nowMs();
+  if (cuts.some(({ overview }) => activityOf(overview.head.content, nowMs) === "live"))
+    source.warn(
+      "the original may still be running, and this copy will never have its later writes: if the " +
+        "copy is to replace it, stop the original first",
+    );
   const groups = cuts.map((cut, nth) => ({ ...describe(cut), ...restored[nth] }));
   printRestored(session, groups, cutLines(cuts));
   return 0;

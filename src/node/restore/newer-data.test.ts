@@ -3,10 +3,10 @@
 // @module-tag virtual-time
 // @module-tag slow
 import { expect, onTestFinished, test } from "vitest";
-import { recover, TestCluster } from "../../cluster/testing/nodes.ts";
+import { leaderOf, recover, TestCluster, untilWaiting } from "../../cluster/testing/nodes.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
-import { until } from "../../platform/testing/wait.ts";
+import { pause, until } from "../../platform/testing/wait.ts";
 import type { NodeDeps } from "../open.ts";
 import type { TestNode } from "../testing/harness.ts";
 import { addTimelines, limitUnwraps } from "./testing/rate-limit.ts";
@@ -165,4 +165,55 @@ test("stop: a node says so if the backup lacks its last writes", async () => {
   await single.run("set", "k", "v");
   await single.node.close();
   expect(single.alarms.join()).toContain("BACKUP_INCOMPLETE");
+});
+
+/** A group whose etcd is as it was when the node `old` stopped. The backup has a later write. */
+async function restoredEtcd() {
+  const objects = new MemoryObjects();
+  const rig = new BackupRig(objects);
+  const cluster = new TestCluster();
+  const start = async (name: string) => {
+    const started = await cluster.start(name, rig.options, rig.deps);
+    onTestFinished(() => started.node.close());
+    return started;
+  };
+  const leader = await start("new");
+  await leader.run("set", "k", "1");
+  await shipped(leader);
+  await (await start("old")).node.close();
+  const { first, entries } = cluster.group;
+  const copy = { first, entries: [...entries] };
+  await leader.run("set", "k", "2");
+  await shipped(leader);
+  await leader.node.close();
+  Object.assign(cluster.group, copy);
+  await pause(60_000);
+  return { objects, start };
+}
+
+test("restored etcd: a node that is behind the backup waits for one that is not", async () => {
+  const { objects, start } = await restoredEtcd();
+  const old = await start("old");
+  expect(old.node.status().state).toBe("waiting");
+  await expect(recover(old, {})).rejects.toThrow("RECOVERY_BACKUP_AHEAD");
+  const newest = await start("new");
+  // The old node has registered a session, so the operator has to name the history.
+  expect((await recover(newest, { nodes: 2, from: "new" })).phase).toBe("done");
+  await newest.node.joined;
+  expect(await newest.run("get", "k")).toBe("$1\r\n2\r\n");
+  expect(await objects.folders("0/")).toHaveLength(1);
+});
+
+test("restored etcd: the group stops once it can read the backup, until a recovery", async () => {
+  const { objects, start } = await restoredEtcd();
+  objects.fault = () => "down";
+  const old = await start("old");
+  await old.node.joined;
+  objects.fault = () => null;
+  await untilWaiting([old], "LOG_LOST");
+  expect((await recover(old, { ignoresBackup: true })).phase).toBe("done");
+  await leaderOf([old]);
+  await old.run("set", "k", "3");
+  await shipped(old);
+  expect(await objects.folders("0/")).toHaveLength(2);
 });
