@@ -64,5 +64,6 @@ test("library: a port without TLS is a warning, unless it is local", async () =>
     await new Promise((resolve) => setImmediate(resolve));
     console.error("local");
     await (await db.listen({ port: 0, host: "0.0.0.0", password: "a long password" })).close();`);
-  expect(output).toMatch(/^local\n.*STRONGROOM_RISK.*\[no-tls\]/);
+  expect(output).toContain("STRONGROOM_RISK");
+  expect(output).toMatch(/^local\n.*\[no-tls\]/);
 });

@@ -31,6 +31,7 @@ import {
   type ReadRecord,
   readAuthor,
   readHead,
+  readRecord,
 } from "./writer-epochs.ts";
 
 /**
@@ -88,6 +89,12 @@ export async function stopIfLogRestored(
   const author = await orUnreadable(readAuthor(reader, newerHead));
   const { historyId, generation } = keeper.document;
   if (author?.historyId !== historyId || author.generation !== generation) return;
+  // A recovered copy and a recovered original can have the same generation.
+  const row = readTimelineRow(replica);
+  const number = typeof row === "string" ? 0 : row.writerEpoch;
+  const own =
+    number === 0 ? null : await orUnreadable(readRecord(reader, newerHead.header, number));
+  if (own?.content.kind === "writer-epoch" && own.content.author.generation < generation) return;
   if (!(await stopLogOf(cluster.root, keeper.document))) return;
   const detail = `the backup has entries up to ${newerHead.content.lastIndex} that etcd lacks`;
   throw new StrongroomError("LOG_LOST", `${detail}, so etcd may have been restored`);

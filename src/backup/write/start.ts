@@ -157,6 +157,9 @@ export async function requireCurrentLog(replica: BackupReplica): Promise<void> {
     const match = await matchTimeline(replica, reader, groupOf(node));
     if (!isSoleVoter) return stopIfLogRestored(replica, reader, match);
     if (match.kind === "diverged" && match.reason.code === "BACKUP_AHEAD") throw match.reason;
+  }).catch((error) => {
+    // The writer repeats the check of an external etcd, so an election or an outage is no failure.
+    if (isSoleVoter || !isStrongroomError(error) || error.code === "LOG_LOST") throw error;
   });
 }
 

@@ -78,6 +78,23 @@ test("successor: a group that returns after a recovery never serves again", asyn
   expect(timelinesIn(destination.objects)).toHaveLength(1);
 });
 
+test("successor: a group that a copy has stopped continues after one recovery", async () => {
+  const { destination, cluster, a, b, start, recoverElsewhere } = await group();
+  destination.fault = () => "down";
+  for (const one of [b, a]) await cluster.kill(one);
+  await (await recoverElsewhere()).node.close();
+  destination.fault = () => null;
+  await pause(1000);
+  const returned = await start("a");
+  // The recovered original has the same generation as the copy.
+  destination.fault = () => "down";
+  await recover(returned, { ignoresBackup: true });
+  await returned.node.joined;
+  destination.fault = () => null;
+  await until(() => timelinesIn(destination.objects).length === 2);
+  expect(await returned.run("set", "k", "2")).toBe("+OK\r\n");
+});
+
 test("successor: a running group stops as soon as it reaches the backup again", async () => {
   const { destination, a, b, recoverElsewhere } = await group({ recoveryWaitMs: 33_000 });
   destination.fault = () => "down";

@@ -172,8 +172,8 @@ async function restoredEtcd() {
   const objects = new MemoryObjects();
   const rig = new BackupRig(objects);
   const cluster = new TestCluster();
-  const start = async (name: string) => {
-    const started = await cluster.start(name, rig.options, rig.deps);
+  const start = async (name: string, backupRequired = false) => {
+    const started = await cluster.start(name, { ...rig.options, backupRequired }, rig.deps);
     onTestFinished(() => started.node.close());
     return started;
   };
@@ -216,4 +216,15 @@ test("restored etcd: the group stops once it can read the backup, until a recove
   await old.run("set", "k", "3");
   await shipped(old);
   expect(await objects.folders("0/")).toHaveLength(2);
+});
+
+test("restored etcd: a recovery does not need a backup that is required to start", async () => {
+  const { objects, start } = await restoredEtcd();
+  const old = await start("old", true);
+  await recover(old, { ignoresBackup: true });
+  await old.node.joined;
+  objects.fault = () => "down";
+  await recover(old, { from: "old", ignoresBackup: true });
+  await leaderOf([old]);
+  expect(old.alarms.join()).not.toContain("rejoin-failed");
 });
