@@ -185,7 +185,10 @@ export class StoredSettings {
     return {
       path: file.path,
       read: async () => note(await file.read()),
-      write: async (text) => void note(await file.write(text).then(() => text)),
+      write: async (text) => {
+        await file.write(text);
+        note(text);
+      },
     };
   }
 }

@@ -4,7 +4,6 @@
  * @module
  */
 
-import { isAbsolute } from "node:path";
 import { describeAuthor } from "../backup/read/authorship.ts";
 import type { Deviation } from "../backup/read/deviations.ts";
 import { parseExpectedHead, requireHead } from "../backup/read/expected-head.ts";
@@ -14,18 +13,16 @@ import { timelineNamed, timelinesAt } from "../backup/read/source.ts";
 import { listTimelines } from "../backup/read/summary.ts";
 import { Timelines } from "../backup/read/timeline.ts";
 import { type Problem, type Verified, verifyTimeline } from "../backup/read/verify.ts";
-import { answerMsMax } from "../backup/write/start.ts";
 import { parseDuration } from "../base/duration.ts";
 import { StrongroomError } from "../base/errors.ts";
 import { type KekSet, openKeks } from "../crypto/kek/kek-set.ts";
-import { requireOutsideDatabases } from "../node/restore/new-directory.ts";
+import { requireSafeTarget } from "../node/restore/new-directory.ts";
 import { checkTarget, restore } from "../node/restore/restore.ts";
 import { defaultStateDir } from "../node/state-directory.ts";
 import { loadPrimitives } from "../platform/crypto/primitives.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
 import { whereUsable } from "../platform/disk/path-errors.ts";
 import type { BucketOptions } from "../platform/objects/bucket-options.ts";
-import { locateDirectory } from "../platform/objects/directory.ts";
 import { openObjectStore } from "../platform/objects/open.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { keepAliveScheduler, keepingAlive } from "../platform/process/scheduler.ts";
@@ -204,9 +201,7 @@ export function restoreTo(
   const { cacheBytes = defaults.cacheBytes, compress = defaults.compress } = options;
   whereUsable(dataDir, () => checkTarget(new NodeDisk(), dataDir));
   return reading(options, async (timelines, kekSet) => {
-    const { url } = timelines.source.objects;
-    const backup = isAbsolute(url) ? (await locateDirectory(url, answerMsMax)).path : null;
-    whereUsable(dataDir, () => requireOutsideDatabases(new NodeDisk(), dataDir, backup));
+    await requireSafeTarget(new NodeDisk(), dataDir, timelines.source.objects.url);
     const cuts = await planRestore(timelines, {
       target: timeMs === undefined ? { by: "newest" } : { by: "timeMs", value: timeMs },
       timelines: [timeline].flat(),

@@ -19,12 +19,11 @@ interface Paths {
 export function withAbsolutePaths<Options extends Paths>(options: Options): Options {
   const { dataDir, stateDir, auditLog, backup, kek } = options;
   const isDirectory = backup !== undefined && !/^[a-z][a-z0-9+.-]*:\//i.test(backup);
-  return {
-    ...options,
-    ...(dataDir !== undefined && { dataDir: resolve(dataDir) }),
-    ...(stateDir !== undefined && { stateDir: resolve(stateDir) }),
-    ...(auditLog !== undefined && auditLog !== "off" && { auditLog: resolve(auditLog) }),
-    ...(isDirectory && { backup: resolve(backup) }),
-    ...(kek !== undefined && { kek: [kek].flat().map(absoluteSpec) }),
-  };
+  const absolute: { -readonly [Name in keyof Paths]: Paths[Name] } = {};
+  if (dataDir !== undefined) absolute.dataDir = resolve(dataDir);
+  if (stateDir !== undefined) absolute.stateDir = resolve(stateDir);
+  if (auditLog !== undefined && auditLog !== "off") absolute.auditLog = resolve(auditLog);
+  if (isDirectory) absolute.backup = resolve(backup);
+  if (kek !== undefined) absolute.kek = [kek].flat().map(absoluteSpec);
+  return { ...options, ...absolute };
 }

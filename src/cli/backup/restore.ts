@@ -3,21 +3,18 @@
  * @module
  */
 
-import { isAbsolute } from "node:path";
 import { activityOf } from "../../backup/read/authorship.ts";
 import type { ErasureChoices } from "../../backup/read/erasures.ts";
 import { parseExpectedHead } from "../../backup/read/expected-head.ts";
 import { renderMs, type Target } from "../../backup/read/overview.ts";
 import { type Cut, planRestore } from "../../backup/read/plan.ts";
 import { headOf } from "../../backup/read/summary.ts";
-import { answerMsMax } from "../../backup/write/start.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { formatSlots } from "../../base/slots.ts";
 import { checkFile, exportRdb } from "../../node/restore/export.ts";
-import { requireOutsideDatabases } from "../../node/restore/new-directory.ts";
+import { requireSafeTarget } from "../../node/restore/new-directory.ts";
 import { checkTarget, type RestoredGroup, restore } from "../../node/restore/restore.ts";
 import { whereUsable } from "../../platform/disk/path-errors.ts";
-import { locateDirectory } from "../../platform/objects/directory.ts";
 import { clockStepMsMax } from "../../replica/propose/clock-vote.ts";
 import { type Dialect, timedHashVersion } from "../../state/commands/rdb/timed-hash.ts";
 import type { Options } from "../admin/target.ts";
@@ -130,18 +127,9 @@ export function partsOf({ settings, context, source, kekSet }: Session) {
   return { sizes, deps: { disk, clock, random, source, kekSet } };
 }
 
-/**
- * Checks that a path is outside the destination and all data directories. Hazard: the destination
- * may be a mount from a lost site, where a synchronous call would never return.
- * @throws RESTORE_TARGET_UNSAFE, and the errors of `whereUsable`.
- */
-export async function requireOutside(
-  { context: { disk }, source }: Session,
-  path: string,
-): Promise<void> {
-  const { url } = source.objects;
-  const backup = isAbsolute(url) ? (await locateDirectory(url, answerMsMax)).path : null;
-  whereUsable(path, () => requireOutsideDatabases(disk, path, backup));
+/** See `requireSafeTarget`. */
+export function requireOutside({ context, source }: Session, path: string): Promise<void> {
+  return requireSafeTarget(context.disk, path, source.objects.url);
 }
 
 /** The groups that this command writes. */

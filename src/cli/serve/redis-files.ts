@@ -73,7 +73,7 @@ export class RedisFiles implements OldFiles {
     return new StrongroomError("REDIS_FILES_OUTDATED", this.found.join(", "));
   }
 
-  /** Searches again and again, until `close`. */
+  /** Searches periodically, until `close`. */
   async watch(): Promise<void> {
     const { signal } = this.ending;
     try {

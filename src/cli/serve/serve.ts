@@ -338,10 +338,8 @@ export async function serve<Node extends ServedNode>(
 ): Promise<number> {
   checkSettings(request.settings);
   checkMemory(request.settings, memoryBytes(context.disk));
-  for (const directory of restoreModes([
-    request.settings["state-dir"],
-    request.settings["data-dir"],
-  ]))
+  const directories = [request.settings["state-dir"], request.settings["data-dir"]];
+  for (const directory of restoreModes(directories))
     logger.warn({ directory }, "removed group access, which fsGroup may have added");
   const settings = withKek(context, request);
   for (const warning of warningsOf(settings)) logger.warn(warning);

@@ -153,9 +153,9 @@ export function isSkippable(typed: Typed): boolean {
 }
 
 /**
- * For an encoding that the scanner cannot read, but that is known to hold nothing which ordinary
- * commands do not show, the reply to TYPE. Null for all others: they may hold more, such as the
- * expiries of a set's members.
+ * Returns the reply to TYPE for an encoding that the scanner cannot read, if ordinary commands are
+ * known to show all of its contents. Otherwise it returns null, because the value may hold more,
+ * such as the expiries of a set's members.
  */
 export function equivalentType(typed: Typed): string | null {
   if (isCompactHashType(typed)) return "hash";

@@ -5,9 +5,12 @@
  * as well as one left by a killed restore.
  * @module
  */
-import { dirname, join, resolve } from "node:path";
+import { dirname, isAbsolute, join, resolve } from "node:path";
+import { answerMsMax } from "../../backup/write/start.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
+import { whereUsable } from "../../platform/disk/path-errors.ts";
+import { locateDirectory } from "../../platform/objects/directory.ts";
 import { folders, isStandby, markUsed, ofVolumes } from "../../replica/api/data-directory.ts";
 import { type DirectoryLock, lockDirectory } from "../directory-lock.ts";
 
@@ -51,6 +54,16 @@ export function requireOutsideDatabases(disk: Disk, path: string, backup: string
   for (let place = real; place !== dirname(place); place = dirname(place))
     if (place === backup || (place !== real && isDataDir(place)))
       throw new StrongroomError("RESTORE_TARGET_UNSAFE", `${path} must be outside ${place}`);
+}
+
+/**
+ * Checks that a path is outside the backup at `url` and all data directories. Hazard: the backup
+ * may be a mount from a lost site, where a synchronous call would never return.
+ * @throws RESTORE_TARGET_UNSAFE, and the errors of `whereUsable`.
+ */
+export async function requireSafeTarget(disk: Disk, path: string, url: string): Promise<void> {
+  const backup = isAbsolute(url) ? (await locateDirectory(url, answerMsMax)).path : null;
+  whereUsable(path, () => requireOutsideDatabases(disk, path, backup));
 }
 
 /**

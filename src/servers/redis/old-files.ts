@@ -6,7 +6,7 @@
 import type { StrongroomError } from "../../base/errors.ts";
 
 export interface OldFiles {
-  /** True from a failure of SAVE or one of its relatives until the files are gone. */
+  /** True from a failure of SAVE, BGSAVE or BGREWRITEAOF until the files are gone. */
   readonly hasFailedSave: boolean;
   /** Records a failure if there are such files. @returns its reason, or null if there are none. */
   failSave(): StrongroomError | null;

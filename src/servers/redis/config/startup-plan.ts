@@ -81,7 +81,7 @@ export class StartupPlan {
 
   /**
    * Every start records its parameters, so a node with that record has lacked the other parts.
-   * After a restore, that start may have been only a look at the data, which decides nothing.
+   * After a restore, that start may only have inspected the data, so it does not count.
    */
   private previousStart(set: OptionSet): Start | null {
     const { history } = this.users;

@@ -177,8 +177,8 @@ export class StartupSettings {
     }
   }
 
-  /** The edits in these sets, after dropping those that a later change has overtaken. */
-  private pending(...sets: OptionSet[]): Decision[] {
+  /** Drops the edits whose setting has been changed since the start. */
+  private dropSuperseded(): void {
     const { users, node } = this;
     const isFilled = (name: string): boolean =>
       users.history.hasParameters ||
@@ -186,6 +186,11 @@ export class StartupSettings {
     const isLate = ({ name, stored, before, fillsGap }: Decision): boolean =>
       stored() !== before || (fillsGap === true && isFilled(name));
     this.drop([...this.edits.keys()].filter(isLate));
+  }
+
+  /** The edits in these sets that are still to be stored. */
+  private pending(...sets: OptionSet[]): Decision[] {
+    this.dropSuperseded();
     return [...this.edits.keys()].filter(({ set }) => sets.includes(set));
   }
 
@@ -312,7 +317,7 @@ export class StartupSettings {
       const rows = this.users.history.expectingParameters(leader);
       return { parameters: new Map(ofLeader.filter(differs)), rows };
     });
-    this.pending();
+    this.dropSuperseded();
   }
 
   private async storeParameters(): Promise<void> {
@@ -348,9 +353,9 @@ export class StartupSettings {
       name === bulkLimitName && option === undefined ? null : after;
     const parameters = new Map(edits.map((edit) => [edit.name, stored(edit)]));
     const { period, changes } = history.nextPeriod(edits.length + replaced.length > 0);
-    // A look at restored data without the configuration must not make its options seem edited.
-    const mayBeLook = history.isRestored && history.previousStart("parameters") === null;
-    const rows = [...changes, ...this.recording("parameters", mayBeLook ? 0 : period)];
+    // If restored data is first inspected without its options, they must not seem edited later.
+    const mayBeInspection = history.isRestored && history.previousStart("parameters") === null;
+    const rows = [...changes, ...this.recording("parameters", mayBeInspection ? 0 : period)];
     return { parameters, replaced, rows: [...rows, ...history.storingParameters()] };
   }
 }
