@@ -49,6 +49,8 @@ interface ApplicationOptions extends CompareOptions {
    * changes of speed, which otherwise hide a difference of a few percent.
    */
   readonly together: boolean;
+  /** Strongroom records all access to all keys in its audit log, unlike the other commits. */
+  readonly audited: boolean;
 }
 
 interface Result {
@@ -188,6 +190,7 @@ export async function compareApplications(nodes: number, options: ApplicationOpt
   console.log(`\nApplications, ${size}, TLS, ${clients} clients, ${rounds} rounds${latency}`);
   return withDeployments(nodes, async (deployments) => {
     await deployments.addStrongroom("strongroom");
+    if (options.audited) await deployments.all[0].admin.call("ACL", "SETUSER", "audit:*", "~*");
     if (!together) await deployments.addValkey();
     for (const other of options.beside) await deployments.addStrongroom(basename(other), other);
     const all = [...deployments.all, ...(together ? [] : deployments.all.flatMap(throughFollower))];

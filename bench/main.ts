@@ -82,6 +82,7 @@ const { values } = parseArgs({
     only: { type: "string" },
     seconds: { type: "string" },
     together: { type: "boolean", default: false },
+    audited: { type: "boolean", default: false },
     appendfsync: { type: "string", default: "always" },
     "cache-bytes": { type: "string" },
     profile: { type: "string" },
@@ -108,6 +109,7 @@ const parts: Record<string, () => Promise<unknown> | unknown> = {
       seconds: Number(values.seconds ?? 1),
       rate: Number(values.rate),
       together: values.together,
+      audited: values.audited,
     };
     const panels: Panel[] = [];
     for (const nodes of values.nodes) {

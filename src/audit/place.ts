@@ -5,7 +5,9 @@
  */
 import { dirname, join } from "node:path";
 import { StrongroomError } from "../base/errors.ts";
+import type { Disk } from "../base/ports.ts";
 import { AuditLog, type AuditLogOptions } from "./log.ts";
+import type { Volume } from "./volume.ts";
 
 /** The value of --audit-log that disables the audit log. */
 const off = "off";
@@ -17,6 +19,12 @@ interface AuditPlace {
   readonly stateDir: string;
   /** The configured path. Defaults to a file in the state directory. */
   readonly file: string | undefined;
+}
+
+interface OpeningOptions extends Omit<AuditLogOptions, "path" | "volume"> {
+  /** Only for the start. */
+  readonly disk: Disk;
+  volumeAt(path: string): Volume;
 }
 
 /** @param file - Path from the settings. */
@@ -36,10 +44,9 @@ function unusable({ file }: AuditPlace, why: string, cause?: unknown): Strongroo
  * @throws AUDIT_LOG_UNUSABLE, STATE_DIR_UNUSABLE.
  */
 export async function openAuditLog(
-  options: Omit<AuditLogOptions, "path">,
+  { disk, volumeAt, ...options }: OpeningOptions,
   place: AuditPlace,
 ): Promise<AuditLog | null> {
-  const { disk } = options;
   const { dataDir, stateDir, file } = place;
   if (file === off) return null;
   if (file === undefined && stateDir === "") throw unusable(place, "no home directory");
@@ -52,8 +59,12 @@ export async function openAuditLog(
     const found = disk.status(path);
     if (found !== null && found.kind !== "file")
       throw unusable(place, `${given} is not a regular file`);
-    const log = new AuditLog({ ...options, path });
-    await log.open();
+    const volume = volumeAt(path);
+    const log = new AuditLog({ ...options, path, volume });
+    await log.open().catch(async (error) => {
+      await volume.close();
+      throw error;
+    });
     return log;
   } catch (cause) {
     if (cause instanceof StrongroomError) throw cause;

@@ -6,14 +6,14 @@
  */
 import { sha256, withoutChain } from "./chain.ts";
 import { KeyPeriods, type SignedLine } from "./key-periods.ts";
-import { checkpointIn, forgedRun, noRun, signedBytes } from "./run.ts";
+import { checkpointIn, forgedRun, hasSignature, type IsSigned, noRun } from "./run.ts";
 
 export interface SignatureRules {
   /** The operator's keys, oldest first. A line's `key` only selects one of them. */
   readonly publicKeys: readonly string[];
   /** The keys that have not been replaced. The default is the last of `publicKeys`. */
   readonly currentKeys?: readonly string[] | undefined;
-  readonly isSigned: (message: Uint8Array, signature: string, publicKey: string) => boolean;
+  readonly isSigned: IsSigned;
   /** True if the operator accepts missing older lines. Anyone could fake a rotation. */
   readonly isPartial: boolean;
 }
@@ -49,8 +49,6 @@ interface Run {
 
 const hasEnded = ({ last }: Run): boolean =>
   last?.line.event === "node" && last.line.what === "end";
-
-const signatureField = /,"sig":"([0-9a-f]{128})"\}$/;
 
 export class RunVerifier {
   /** Evidence of a change. */
@@ -122,13 +120,8 @@ export class RunVerifier {
   }
 
   private hasValidSignature(text: string, { key, cluster }: RunLine, place: string): boolean {
-    const { isSigned } = this.rules;
     if (key === undefined || !this.periods.has(key)) return false;
-    const found = signatureField.exec(text);
-    const isValid =
-      found !== null &&
-      typeof cluster === "string" &&
-      isSigned(signedBytes(cluster, `${text.slice(0, found.index)}}`), found[1], key);
+    const isValid = hasSignature(text, cluster, key, this.rules.isSigned);
     if (!isValid) this.problems.push(`${place}: the line was changed after it was signed`);
     return isValid;
   }

@@ -2,12 +2,11 @@
 // several writers, and after a rotation.
 
 import { expect, test } from "vitest";
-import { systemRandom } from "../platform/crypto/random.ts";
-import { systemScheduler as scheduler } from "../platform/process/scheduler.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { until } from "../platform/testing/wait.ts";
 import { readHead } from "./chain.ts";
 import { AuditLog } from "./log.ts";
+import { auditOptions } from "./testing/options.ts";
 import { verifyAudit } from "./verify.ts";
 
 const path = "/state/audit.jsonl";
@@ -24,14 +23,7 @@ class World {
   writer(): () => Promise<void> {
     const now = (): number => this.ms++;
     const clock = { nowMs: now, monotonicMs: now, sinceBootMs: now };
-    const log = new AuditLog({
-      disk: this.disk,
-      clock,
-      random: systemRandom,
-      scheduler,
-      path,
-      failed: () => {},
-    });
+    const log = new AuditLog({ ...auditOptions(this.disk, path), clock });
     return async () => {
       const { written } = log.measures;
       log.note({ event: "admin", what: `call ${this.ms}` });

@@ -11,7 +11,7 @@ import { isService } from "../platform/process/systemd.ts";
 import { inGroups } from "./admin/groups.ts";
 import { preferLocalNode } from "./admin/local-node.ts";
 import { addPlaces, clientOf } from "./admin/target.ts";
-import { addAudit } from "./audit.ts";
+import { addAudit } from "./audit/commands.ts";
 import { addOfflineCommands } from "./backup/offline.ts";
 import { addPastCommands } from "./backup/past.ts";
 import { addBackupPrune } from "./backup/prune.ts";

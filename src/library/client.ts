@@ -20,6 +20,7 @@ import { type CommandSpec, isWrite } from "../state/commands/command.ts";
 import { arityFits, arityText } from "../state/commands/errors.ts";
 import { commandNamed, withoutContainer } from "../state/commands/table.ts";
 import { CommandError } from "../state/keyspace/errors.ts";
+import { CallAudit } from "./audit.ts";
 import type { Argument } from "./replies.ts";
 import { EmbeddedServer, executedByServer, latin1, type ServerCall } from "./server.ts";
 import { type OnMessage, type Subscription, subscribe } from "./subscription.ts";
@@ -102,6 +103,10 @@ export class LibraryClient implements Client {
   /** Identifies this process in the audit log. */
   private readonly caller: Pick<AuditEvent, "who" | "from">;
   private readonly users: UserDirectory;
+  private readonly calls: CallAudit;
+  /** These record the application's own transactions and scripts. */
+  readonly runsQueued: NonNullable<Client["runsQueued"]>;
+  readonly ranInScript: NonNullable<Client["ranInScript"]>;
   private readonly waiting = new Queue<Call>();
   private readonly inFlight = new Queue<Call>();
   /** Submitted blocking commands that have neither been answered nor blocked yet. */
@@ -127,6 +132,8 @@ export class LibraryClient implements Client {
     this.audit = audit;
     this.caller = caller;
     this.users = node.engine.users;
+    this.calls = new CallAudit(audit, this.users, caller);
+    ({ runsQueued: this.runsQueued, ranInScript: this.ranInScript } = this.calls.of(null));
     this.server = new EmbeddedServer(node.engine, audit, caller);
     node.engine.attach({ ready: () => this.pump() });
   }
@@ -176,8 +183,11 @@ export class LibraryClient implements Client {
   call(user: string | null, db: number, words: readonly Argument[]): Promise<RawValue> {
     const command = this.prepared(words);
     if ("entry" in command) return this.alone(() => this.askServer(user, command));
-    const start = (call: Call): boolean =>
-      this.run(call, user, db, this.permitted(user, db, command));
+    const start = (call: Call): boolean => {
+      const isStarted = this.run(call, user, db, this.permitted(user, db, command));
+      if (isStarted) this.calls.of(user).called(command.spec, command.args, db);
+      return isStarted;
+    };
     return this.enqueue(start, { ...command, db });
   }
 
@@ -251,7 +261,11 @@ export class LibraryClient implements Client {
    */
   private clientOf(user: string | null): Client {
     if (user === null) return this;
+    const { runsQueued, ranInScript, denied } = this.calls.of(user);
     return {
+      runsQueued,
+      ranInScript,
+      denied,
       userName: latin1(user),
       reply: this.reply,
       closed: false,
@@ -291,10 +305,15 @@ export class LibraryClient implements Client {
   /** @throws ReplyError, including for a command that the user may not run. */
   private permitted(user: string | null, db: number, found: Prepared): Prepared {
     if (user === null) return found;
-    const rules = this.server.userNamed(user);
-    const refusal = refusalOf(rules, found.spec, found.args, db);
-    if (refusal !== null) throw new ReplyError(refusal);
-    return rules.unrestricted ? found : { ...found, user: latin1(user) };
+    try {
+      const rules = this.server.userNamed(user);
+      const refusal = refusalOf(rules, found.spec, found.args, db);
+      if (refusal !== null) throw new ReplyError(refusal);
+      return rules.unrestricted ? found : { ...found, user: latin1(user) };
+    } catch (error) {
+      this.calls.of(user).forbidden(found.spec, found.args, db);
+      throw error;
+    }
   }
 
   private enqueue(start: Call["start"], command?: NamedCommand): Promise<RawValue> {
@@ -360,7 +379,7 @@ export class LibraryClient implements Client {
     }
     if (!this.idle) return false;
     const reply = new ValueReply();
-    engine.read(spec, db, args, reply, this, user, diskWait);
+    engine.read(spec, db, args, reply, client, user, diskWait);
     if (diskWait.isWaiting) return false;
     settle(call, reply.take());
     return true;

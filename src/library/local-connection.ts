@@ -37,6 +37,10 @@ export class LocalConnection extends Connection {
     this.session.authenticated = true;
   }
 
+  override get remoteHost(): string {
+    return "library";
+  }
+
   override get reply(): Reply {
     return this.pushes;
   }

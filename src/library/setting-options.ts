@@ -53,6 +53,11 @@ export interface LibrarySettings {
    */
   readonly auditLog?: string | undefined;
   /**
+   * Keep audit files at least this long, such as 400d, even if they exceed 80 MiB. In milliseconds,
+   * or a string such as `5m`. Default: none.
+   */
+  readonly auditKeep?: number | string | undefined;
+  /**
    * Limit on the data set size, in memory or on disk, as in Redis; 0 means no limit. In bytes.
    * Default: 0.
    */

@@ -4,15 +4,15 @@
 // node then restarts on it, which must not endorse it.
 // @module-tag virtual-time
 // @module-tag slow
+
 import { expect, onTestFinished, test, vi } from "vitest";
 import { AuditChain, readHead, sha256, withoutChain } from "../audit/chain.ts";
 import { AuditLog } from "../audit/log.ts";
 import { signedBytes } from "../audit/run.ts";
+import { auditOptions } from "../audit/testing/options.ts";
 import { verifyAudit } from "../audit/verify.ts";
 import { isSigned } from "../crypto/signature.ts";
 import { openSingle } from "../key-management/testing/group.ts";
-import { systemRandom as random } from "../platform/crypto/random.ts";
-import { systemClock as clock } from "../platform/process/clock.ts";
 import { systemScheduler as scheduler } from "../platform/process/scheduler.ts";
 import { checkReplacement } from "../platform/testing/durability.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
@@ -28,7 +28,7 @@ class Machine {
   readonly publicKeys: string[] = [];
 
   openLog(): AuditLog {
-    return new AuditLog({ disk: this.disk, clock, random, scheduler, path, failed: () => {} });
+    return new AuditLog(auditOptions(this.disk, path));
   }
 
   /** Writes two lines: one before the keys are open, and `start`. */

@@ -269,7 +269,7 @@ export class ServingNode implements StrongroomNode {
   }
 
   auditKeys(): AuditKeys {
-    return new NodeAuditKeys(() => this.replica);
+    return new NodeAuditKeys(() => this.replica, this.cluster);
   }
 
   metrics(): NodeMetrics {

@@ -303,6 +303,27 @@ test("data: the command line gives hints, and asks before it deletes", async () 
   expect(await page.evaluate(stored)).toBe("0#/data");
 });
 
+test("audit: a key shows who has touched it, and the activity shows denials", async () => {
+  const { visitor } = root;
+  await redis.acl("SETUSER", "audit:*", "~audited:*");
+  await redis.set("audited:1", "x");
+  const shop = await server.client();
+  await shop.call("AUTH", "shop", "shop-password");
+  expect(String(await shop.send("GETDEL", "audited:1"))).toContain("NOPERM");
+  await visitor.go("Activity");
+  await visitor.press("Denials");
+  await visitor.sees("getdel");
+  await visitor.inspect("activity-denials");
+  await visitor.go("Data");
+  await root.open("audited:1");
+  await visitor.press("Access");
+  for (const text of ["set (write)", "getdel (write)", "denied", "What this answer could not see"])
+    await visitor.sees(text, visitor.dialog);
+  await visitor.inspect("data-access");
+  await visitor.press("Close");
+  await redis.acl("DELUSER", "audit:*");
+});
+
 test("activity: a user with the permission creates, edits and deletes users", async () => {
   const { visitor } = root;
   await visitor.go("Activity");

@@ -82,6 +82,16 @@ test("past: restore-keys fails unless it has restored every key", async () => {
   expect([await redis.llen("long"), await redis.ttl("session:1")]).toEqual([1500, -1]);
 });
 
+test("past: reading an earlier value counts as an access to an audited key", async () => {
+  await call("ACL SETUSER audit:* ~events ~tags");
+  await cli("get events");
+  await cli("restore-keys tags --to copied");
+  for (const [key, command] of Object.entries({ events: "GetPastKey", tags: "RestorePastKeys" })) {
+    const { output } = await runProgram(["audit", "who", key, "--data-dir", server.dataDir]);
+    expect(output).toMatch(new RegExp(`default +127.0.0.1 +read +${command} +0 +ok`));
+  }
+});
+
 test("past: the console puts back a changed key and a deleted one", async () => {
   const visitor = await Visitor.at(adminUrl(server.dataDir));
   const data = new DataPage(visitor);

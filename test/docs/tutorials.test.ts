@@ -106,7 +106,9 @@ test("README: its commands work, and the first tutorial can continue with the sa
 });
 
 test("tutorials: those for one node work in sequence, in one clone", { timeout: 900_000 }, () => {
-  const pages = ["first-node", "backup", "keys"].map((name) => read(`docs/tutorials/${name}.md`));
+  const pages = ["first-node", "backup", "keys", "audit"].map((name) =>
+    read(`docs/tutorials/${name}.md`),
+  );
   return follow(pages.join("```console\n^C\n```\n"));
 });
 

@@ -2,6 +2,7 @@
 // can find dead code.
 // Method: a name counts as used if it occurs in the code of a file that imports its module. The
 // library's public API counts through the re-exports of src/index.ts.
+import { readFileSync } from "node:fs";
 import { posix } from "node:path";
 import { expect, test } from "vitest";
 import { importsOf, type SourceFile, sourceFiles, withoutText } from "./sources.ts";
@@ -65,4 +66,17 @@ test("exports: a name counts only in the code of a file that imports its module"
     { path: "b/c.ts", text: "const listed = 3;" },
   ];
   expect(unusedExports(files)).toEqual(["a/a.ts: Own", "a/a.ts: listed"]);
+});
+
+test("exports: every worker is part of the bundle and of the package", () => {
+  const workers = sourceFiles("src", ["-worker.ts"]).map(({ path }) => path);
+  const lists = ["scripts/bundle.ts", "tsconfig.package.json"];
+  expect(workers.length).toBeGreaterThan(3);
+  for (const list of lists) {
+    const text = readFileSync(new URL(`../../${list}`, import.meta.url), "utf8");
+    expect(
+      workers.filter((path) => !text.includes(`"${path}"`)),
+      list,
+    ).toEqual([]);
+  }
 });

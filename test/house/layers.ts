@@ -175,7 +175,7 @@ const pureModules = ["node:assert", "node:buffer", "node:util"];
 /** Built-in modules that these folders may import, besides `foldersWithIo`. */
 const builtinFolders: Readonly<Record<string, readonly string[]>> = {
   "node:crypto": ["crypto", "audit", "servers/sqs"],
-  "node:zlib": ["crypto", "formats", "storage", "servers/sqs"],
+  "node:zlib": ["audit", "crypto", "formats", "storage", "servers/sqs"],
   "node:path": ["crypto/kek", "audit", "formats/files", "storage"],
 };
 

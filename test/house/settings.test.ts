@@ -30,9 +30,9 @@ test("settings: no name is declared in two sections", () => {
 test("settings: the library and CONFIG GET offer only settings that reach the node", () => {
   const ofNode = settingsWith("node");
   expect(settingsWith("configGet").filter((name) => !ofNode.includes(name))).toEqual([]);
-  // `open` itself handles the first two, and passes the others to the Redis server.
+  // `open` itself handles the first three, and passes the others to the Redis server.
   expect(settingsWith("library").filter((name) => !ofNode.includes(name))).toEqual([
-    ...["kek", "audit-log"],
+    ...["kek", "audit-log", "audit-keep"],
     ...["maxmemory", "maxmemory-policy", "notify-keyspace-events", "prefer-settings"],
   ]);
 });

@@ -9,7 +9,7 @@ import { Select, Tabs } from "../../ui/controls.tsx";
 import { Page } from "../../ui/layout.tsx";
 import { Loaded } from "../../ui/states.tsx";
 import { dataService, Redis } from "../data/redis.ts";
-import { AuditLog } from "./audit-log.tsx";
+import { AuditLog, Denials } from "./audit-log.tsx";
 import { Clients } from "./clients.tsx";
 import { Monitor, PubSub } from "./live.tsx";
 import { SlowLog } from "./slow-log.tsx";
@@ -21,6 +21,7 @@ const views = {
   "Pub/sub": PubSub,
   "Slow log": SlowLog,
   "Audit log": AuditLog,
+  Denials,
   Users,
 };
 type View = keyof typeof views;

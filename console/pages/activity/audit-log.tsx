@@ -3,6 +3,7 @@
  * @module
  */
 import { useState } from "preact/hooks";
+import { isDenial } from "../../../src/audit/denials.ts";
 import { usePoll } from "../../api/poll.ts";
 import { Field } from "../../ui/controls.tsx";
 import { Badge, Card } from "../../ui/layout.tsx";
@@ -63,12 +64,21 @@ const columns: Column<Line>[] = [
 
 const searched = ["event", "what", "subject", "detail", "user", "who", "from", "code"];
 
-export function AuditLog({ nodeId }: { nodeId: string }) {
+export const Denials = ({ nodeId }: { nodeId: string }) => <AuditLog nodeId={nodeId} onlyDenials />;
+
+export function AuditLog({
+  nodeId,
+  onlyDenials = false,
+}: {
+  nodeId: string;
+  onlyDenials?: boolean;
+}) {
+  const title = onlyDenials ? "Denials" : "Audit log";
   const [path, setPath] = useState<string[]>([]);
   const [filter, setFilter] = useState("");
   const page = path.at(-1) ?? "";
   const poll = usePoll(
-    (options) => dataService.getAuditLog({ nodeId, page }, options),
+    (options) => dataService.getAuditLog({ nodeId, page, onlyDenials }, options),
     [page],
     page === "" ? 10_000 : null,
   );
@@ -81,14 +91,14 @@ export function AuditLog({ nodeId }: { nodeId: string }) {
     </div>
   );
   return (
-    <Card title="Audit log" note="It contains no key names, values or passwords." actions={search}>
+    <Card title={title} note="It contains no key names, values or passwords." actions={search}>
       <Loaded poll={poll}>
         {({ enabled, lines }) => (
           <Table
-            label="Audit log"
+            label={title}
             rowKey={({ key = "" }) => key}
             columns={columns}
-            rows={lines.map(lineOf).filter(fits)}
+            rows={(onlyDenials ? lines.filter(isDenial) : lines).map(lineOf).filter(fits)}
             empty={enabled ? "No event found on this page." : "The audit log is off."}
           />
         )}

@@ -8,6 +8,7 @@ import { Button, Select } from "../../ui/controls.tsx";
 import { Opener } from "../../ui/dialog.tsx";
 import { bytes, count, duration, plural } from "../../ui/format.ts";
 import { Empty, Loaded } from "../../ui/states.tsx";
+import { Accesses } from "./accesses.tsx";
 import { type Bytes, shortened } from "./bytes.ts";
 import type { KeyType } from "./collection.ts";
 import { Elements } from "./elements.tsx";
@@ -125,6 +126,12 @@ function PastButton(props: Pick<KeyProps, "redis" | "name" | "onRestored">) {
   );
 }
 
+const AccessButton = ({ name }: { name: Bytes }) => (
+  <Opener small needs="operator" dialog={(close) => <Accesses name={name} onClose={close} />}>
+    Access
+  </Opener>
+);
+
 export function KeyView(props: KeyProps) {
   const { redis, name, version, onChange: onDone, onMoved, onRestored } = props;
   const poll = usePoll(() => describe(redis, name), [], null);
@@ -153,6 +160,7 @@ export function KeyView(props: KeyProps) {
         <div class="row">
           <Button small icon="refresh" label="Refresh key" onClick={onDone} />
           <PastButton redis={redis} name={name} onRestored={onRestored} />
+          <AccessButton name={name} />
           {type !== "none" && (
             <>
               <ActionButton redis={redis} action={expire} onDone={onDone} />

@@ -35,6 +35,7 @@ const labels: Readonly<Record<RiskName, readonly [fact: string, risk: string]>> 
   ],
   "certificate-expiry": ["No certificate expires within 30 days", "an expiring certificate"],
   "no-audit-log": ["The audit log is on", "no audit log"],
+  "short-audit-log": ["Audited accesses are retained", "a short audit log"],
   "state-on-data-disk": [
     "A rollback of the data disk would be noticed",
     "an unnoticed rollback of the data disk",

@@ -65,7 +65,19 @@ export const toolErrors = {
     retryable: false,
     what: "the audit log cannot be read",
     kept: "nothing was changed",
-    todo: "specify the file, or pass the node's --state-dir or --audit-log",
+    todo: "check the file and its volume, or pass the node's --state-dir or --audit-log",
+  },
+  AUDIT_LOG_UNAVAILABLE: {
+    retryable: false,
+    what: "the audit log of a node cannot be searched",
+    kept: "nothing was changed",
+    todo: "start or upgrade that node, or search a copy of its log with `audit who --file`",
+  },
+  AUDIT_RULE_REFUSED: {
+    retryable: false,
+    what: "the audit rules cannot be read or changed",
+    kept: "the earlier key patterns are still recorded",
+    todo: "remove the cause, and repeat the command; `strongroom audit rules` lists the rules",
   },
   ACL_FILE_UNUSABLE: {
     retryable: false,

@@ -125,7 +125,7 @@ function servicesOf(
     overview: new Overview(backend, commands, auditLog?.measures, risks),
     acceptedRisks: settings["accept-risk"],
     bucket: bucketOptionsOf(settings),
-    data: { redis, auditPage: auditLog?.page ?? null },
+    data: { redis, auditLog },
     queues,
     etcd: {
       get etcdEndpoints() {

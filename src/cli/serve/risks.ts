@@ -136,6 +136,7 @@ export interface RiskFacts {
   readonly oldFormatKeys?: readonly number[] | undefined;
   readonly nearLimits?: readonly NearLimit[] | undefined;
   readonly isImporting?: boolean | undefined;
+  readonly hasAuditRules?: boolean | undefined;
   readonly maySwapInPlaintext: boolean;
   readonly certificates: readonly CertificateExpiry[];
   readonly keyring: Pick<KeyringInfo, "keys">;
@@ -154,7 +155,7 @@ export interface RiskFacts {
 /** @param listening - Null if no client can connect. */
 export function riskFacts(
   { clock, disk }: Pick<CliContext, "clock" | "disk">,
-  node: Pick<AdminBackend, "metrics" | "keys">,
+  node: Pick<AdminBackend, "metrics" | "keys" | "engine">,
   listening: { readonly redis?: RedisServer; overruled?(): readonly string[] } | null,
 ): RiskFacts {
   const redis = listening?.redis ?? null;
@@ -166,6 +167,7 @@ export function riskFacts(
     oldFormatKeys,
     nearLimits,
     isImporting,
+    hasAuditRules: node.engine.users.auditRules.patterns.length > 0,
     keyring: node.keys.keyring(),
     maySwapInPlaintext: maySwapInPlaintext(disk),
     certificates: usedCertificates.list(),
@@ -446,12 +448,27 @@ function connectionRisks(settings: Settings): Found {
         what: "the directory is reached without TLS, so anyone on the network can hide groups",
         todo: "use https:// in --directory-etcd, with --directory-etcd-ca, -cert and -key",
       },
-    settings["audit-log"] === "off" && {
+  ];
+}
+
+function auditRisks(settings: Settings, { hasAuditRules = false }: RiskFacts): Found {
+  const isOff = settings["audit-log"] === "off";
+  const unrecorded = hasAuditRules ? "accesses to audited keys" : "failed logins";
+  return [
+    isOff && {
       name: "no-audit-log",
-      level: "advisory",
-      what: "the audit log is off, so failed logins and changes to users and keys leave no trace",
+      level: hasAuditRules ? "serious" : "advisory",
+      what: `the audit log is off, so ${unrecorded} and changes to users and keys leave no trace`,
       todo: "remove `--audit-log off`",
     },
+    !isOff &&
+      hasAuditRules &&
+      settings["audit-keep"] === undefined && {
+        name: "short-audit-log",
+        level: "serious",
+        what: "the audit log keeps only 80 MiB, which accesses to data can fill within minutes",
+        todo: "set --audit-keep, such as 400d, and put --audit-log on a volume of its own",
+      },
   ];
 }
 
@@ -465,6 +482,7 @@ export function risksOf(settings: Settings, placement: readonly Risk[], facts: R
     ...passwordRisks(settings, facts),
     ...optionRisks(facts),
     ...connectionRisks(settings),
+    ...auditRisks(settings, facts),
     ...certificateRisks(facts),
     ...memoryRisks(facts),
     ...backupRisks(settings, facts),

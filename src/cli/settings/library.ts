@@ -25,13 +25,16 @@ function givenIn(options: object, name: SettingName): unknown {
   return (options as Record<string, unknown>)[camelCase(name)];
 }
 
+/** Like `givenIn`, with durations in milliseconds. */
+function valueIn(options: object, name: SettingName): unknown {
+  const value = givenIn(options, name);
+  const isDuration = settingTable[name].kind === "duration" && typeof value === "string";
+  return isDuration ? msOf(value) : value;
+}
+
 /** The options of `open` that are passed to the node. Call `checkOpenOptions` first. */
 export function nodeOptionsOf(options: object): GivenOptions {
-  return settingOptionsOf((name) => {
-    const value = givenIn(options, name);
-    const isDuration = settingTable[name].kind === "duration" && typeof value === "string";
-    return isDuration ? msOf(value) : value;
-  });
+  return settingOptionsOf((name) => valueIn(options, name));
 }
 
 /** The options of `open` that are stored with the data, by their names in CONFIG. */
@@ -48,7 +51,7 @@ export function parametersOf(options: object): Map<string, string> {
 /** The options of `open` as settings of `serve`, with the defaults for all others. */
 export function settingsOfOptions(options: object): Settings {
   const { settings } = resolveSettings({ flags: {}, environment: {} });
-  const given = settingsWith("library").map((name) => [name, givenIn(options, name)]);
+  const given = settingsWith("library").map((name) => [name, valueIn(options, name)]);
   return { ...settings, ...Object.fromEntries(given.filter(([, value]) => value !== undefined)) };
 }
 

@@ -59,6 +59,7 @@ function uncheckedOf(replica: ErasureReplica, cycle: CycleRow): string[] {
     ...(opaqueSince(replica.control) > cycle.index ? [watchFilter] : []),
     ...plaintextCopies(replica),
     "freed blocks of disks, snapshots of volumes, and copies of data directories",
+    "audit logs, in which someone with the database's keys can confirm a guessed key name",
     "standbys, exports, and the memory of processes",
   ];
 }

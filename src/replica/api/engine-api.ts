@@ -96,6 +96,8 @@ export interface Client {
   takeTransactionBack?(): boolean;
   /** With `probe.showsAll`, reports that a write starts. `args` is valid during the call. */
   runsWrite?(spec: CommandSpec, db: number, args: Args): void;
+  /** Reports a command that one of this client's scripts has called. See `scriptCalled`. */
+  ranInScript?(command: CommandSpec | string, db: number, args: Args): void;
   /** Reports that one of this client's scripts called a command that its user may not run. */
   denied?(denial: ScriptDenial): void;
   /** Reports that this client's blocking command has blocked. */

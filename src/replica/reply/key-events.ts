@@ -79,6 +79,11 @@ export class KeyEventQueue implements KeyEventListener, ChangeObserver {
   ): void {
     for (const observer of this.observers.all)
       observer.scriptCalled?.(command, error, db, args, by);
+    try {
+      by?.ranInScript?.(command, db, args);
+    } catch (failure) {
+      this.observers.failed(failure);
+    }
   }
 
   wants(type: EventClass): boolean {

@@ -6,9 +6,11 @@ import type { DescMethod } from "@bufbuild/protobuf";
 import type { ConnectRouter } from "@connectrpc/connect";
 import type { Audit } from "../../audit/event.ts";
 import { AdminService } from "../../proto/strongroom/admin/v1/admin_pb.ts";
+import { AuditService } from "../../proto/strongroom/admin/v1/audit_pb.ts";
 import { DataService } from "../../proto/strongroom/admin/v1/data_pb.ts";
 import { PastService } from "../../proto/strongroom/admin/v1/past_pb.ts";
 import { SessionService } from "../../proto/strongroom/admin/v1/session_pb.ts";
+import { auditHandlers } from "./audit/service.ts";
 import { loginHandlers } from "./console/login.ts";
 import type { Sessions } from "./console/sessions.ts";
 import { bodyLimits } from "./data/body.ts";
@@ -65,6 +67,7 @@ export const methodRights: ReadonlyMap<DescMethod, Right> = new Map([
   }),
   // The handlers also require an ACL user, and check its rules.
   ...rightsOf(PastService, { getPastKey: "status", restorePastKeys: "status" }),
+  ...rightsOf(AuditService, {}),
   ...rightsOf(SessionService, { logIn: "anyone", logOut: "anyone", getSession: "anyone" }),
 ]);
 
@@ -80,5 +83,6 @@ export function addServices(
   router.service(DataService, data ?? {}, { readMaxBytes: bodyLimits.bytesMax });
   const past = deps && data && pastHandlers({ backend: deps.backend, data, sessions, audit });
   router.service(PastService, past ?? {});
+  router.service(AuditService, deps?.data ? auditHandlers(deps.backend, deps.data, audit) : {});
   router.service(SessionService, loginHandlers(sessions, audit));
 }

@@ -7,6 +7,7 @@
 
 import { CommandError, levelTooLow } from "../keyspace/errors.ts";
 import type { RowChange } from "../keyspace/stored-rows.ts";
+import { AuditRules, isAuditRule, rulePrefix } from "./audit-rules.ts";
 import { isBlank } from "./selector-rules.ts";
 import {
   isRowOfNodes,
@@ -127,6 +128,8 @@ export class UserDirectory {
   private locked = false;
   /** The cached value of `digest`. */
   private rowsDigest: string | null = null;
+  /** The cached value of `auditRules`. */
+  private rules: AuditRules | null = null;
   /** False while the rows may be empty or arbitrarily old. Every login then needs a credential. */
   isKnown = true;
   private readonly learning = Promise.withResolvers<void>();
@@ -210,6 +213,7 @@ export class UserDirectory {
   }
 
   private read(name: string): void {
+    if (name.startsWith(rulePrefix)) this.rules = null;
     const rules = this.shared.all.get(name);
     const user = rules === undefined || name.includes(" ") ? null : User.parse(name, rules);
     if (user === null) this.users.delete(name);
@@ -252,6 +256,12 @@ export class UserDirectory {
   /** All users, sorted by name. */
   get all(): User[] {
     return [...this.users.values()].sort((one, other) => (one.name < other.name ? -1 : 1));
+  }
+
+  /** A new object after each change of a rule. */
+  get auditRules(): AuditRules {
+    this.rules ??= new AuditRules(this.all);
+    return this.rules;
   }
 
   /** Sets the default user's password on this node. @param digest - Null for no password. */
@@ -487,10 +497,12 @@ export class UserDirectory {
 
   /**
    * The changes that replace all users with those in an ACL file. The "default" user is kept if the
-   * file does not mention it, because it would otherwise lose its password.
+   * file does not mention it, because it would otherwise lose its password. So are the rules of the
+   * audit log, which grant nothing.
    */
   replacedBy(found: ReadonlyMap<string, User>): Map<string, User | null> {
-    const gone = this.all.filter(({ name }) => name !== defaultName && !found.has(name));
+    const isKept = (user: User): boolean => user.name === defaultName || isAuditRule(user);
+    const gone = this.all.filter((user) => !isKept(user) && !found.has(user.name));
     return new Map([...gone.map(({ name }): [string, User | null] => [name, null]), ...found]);
   }
 

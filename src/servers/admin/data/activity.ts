@@ -3,7 +3,9 @@
  * names from arguments, client names or users' key patterns.
  * @module
  */
+
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import type { AuditLog } from "../../../audit/log.ts";
 import type * as proto from "../../../proto/strongroom/admin/v1/data_pb.ts";
 import { selectorRules } from "../../../state/acl/describe.ts";
 import type { Selector } from "../../../state/acl/selector.ts";
@@ -103,4 +105,18 @@ export function listUsers(
     clients: clients.get(name)?.length ?? 0,
   }));
   return { users, hasPatterns };
+}
+
+/** Only an operator sees the tags of keys, with which a user could test guessed names. */
+export async function auditPage(
+  { users }: RedisServer,
+  log: Pick<AuditLog, "page"> | null,
+  actor: Actor,
+  { page, onlyDenials }: { readonly page: string; readonly onlyDenials: boolean },
+) {
+  admit(users, actor, "acl|log");
+  if (log === null) return { enabled: false };
+  const { lines, older } = await log.page(page, onlyDenials);
+  const withoutTags = (line: string) => line.replace(/,"(key|rule)Tags":\[[^\]]*\]/, "");
+  return { enabled: true, lines: actor.isOperator ? lines : lines.map(withoutTags), older };
 }

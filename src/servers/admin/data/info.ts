@@ -5,6 +5,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { formatSlots } from "../../../base/slots.ts";
 import type { GetDataInfoResponseSchema } from "../../../proto/strongroom/admin/v1/data_pb.ts";
+import { allNodesOf } from "../../../replica/api/all-nodes.ts";
 import type { ClusterView } from "../../../replica/api/peer-api.ts";
 import { usageOf } from "../../../state/commands/syntax.ts";
 import type { RedisServer } from "../../redis/server/server.ts";
@@ -14,17 +15,9 @@ import { changes, isDestructive } from "./rules.ts";
 /** The running nodes of all groups, starting with this node. */
 export function nodesOf(view: ClusterView | null) {
   if (view === null) return [{ nodeId: "", group: 0, address: "", leads: true }];
-  const { self, groups } = view;
-  const own = { group: groups?.own ?? 0, members: [self, ...view.members], leader: view.leader };
-  const nodes = [own, ...(groups?.all ?? []).filter(({ group }) => group !== own.group)].flatMap(
-    ({ group, members, leader }) =>
-      members
-        .filter((member) => member.alive || member === self)
-        .map(({ nodeId, clientAddress: address }) => {
-          return { nodeId, group, address, leads: nodeId === leader?.nodeId };
-        }),
-  );
-  return [...new Map(nodes.map((node) => [node.nodeId, node])).values()];
+  return allNodesOf(view)
+    .filter(({ alive }) => alive)
+    .map(({ nodeId, group, clientAddress: address, leads }) => ({ nodeId, group, address, leads }));
 }
 
 export function dataInfo(

@@ -39,7 +39,7 @@ async function open(users: Record<string, string> = {}) {
     await redis.users.set(name, ["on", ">secret", ...rules.split(" ")]);
   const audited: AuditEvent[] = [];
   const audit = { note: (event: AuditEvent) => audited.push(event) };
-  const handlers = dataHandlers({ redis: () => redis, auditPage: null }, null, audit);
+  const handlers = dataHandlers({ redis: () => redis, auditLog: null }, null, audit);
   /** @param user - Null: an operator. */
   const call = async <N extends keyof Methods>(user: string | null, name: N, asked: Asked<N>) => {
     const method = proto.DataService.method[name];

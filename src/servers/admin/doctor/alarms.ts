@@ -58,6 +58,21 @@ function speedProblems({ node: { status } }: Facts): Found {
   return [stall, { event: "machine-slow", what, todo }];
 }
 
+const auditProblems = {
+  unwritable: () => ({
+    what: "the audit log cannot be written",
+    todo: "free some disk space, or correct the file's permissions",
+  }),
+  hanging: (path: string) => ({
+    what: `the audit log cannot be written, because the volume of ${path} does not respond`,
+    todo: "repair that volume. Clients are not affected, but the node can buffer only 17 MiB",
+  }),
+  "almost-full": (path: string) => ({
+    what: `the volume of ${path} is almost full, so the audit log holds back accesses to data`,
+    todo: "enlarge the volume, archive the oldest audit files, or shorten --audit-keep",
+  }),
+};
+
 function spaceProblems({ node: { disk, index, alarmAgesMs }, audit }: Facts): Found {
   return [
     disk.freeBytes < reservesMin * disk.reserveBytes && {
@@ -69,10 +84,7 @@ function spaceProblems({ node: { disk, index, alarmAgesMs }, audit }: Facts): Fo
       ...problemFor("index-memory"),
       what: "the key index has used over 90% of its memory; at 100%, keys are evicted or refused",
     },
-    audit?.failing === true && {
-      what: "the audit log cannot be written",
-      todo: "free some disk space, or correct the file's permissions",
-    },
+    audit?.problem != null && auditProblems[audit.problem](audit.path),
   ];
 }
 

@@ -26,6 +26,7 @@ export const riskAreas = {
   "etcd-without-tls": "access",
   "certificate-expiry": "access",
   "no-audit-log": "access",
+  "short-audit-log": "access",
   "state-on-data-disk": "access",
   "no-backup": "backup",
   "backup-on-data-disk": "backup",

@@ -279,7 +279,7 @@ const audit: readonly Family[] = [
     },
   ),
   gauge("strongroom_audit_failing", "1 while the audit log cannot be written", ({ audit }) => {
-    return audit?.failing === true ? 1 : 0;
+    return audit?.problem == null ? 0 : 1;
   }),
 ];
 

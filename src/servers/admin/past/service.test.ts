@@ -44,7 +44,7 @@ async function open(...lines: string[]) {
   await caughtUp(rig);
   const audited: AuditEvent[] = [];
   const audit = { note: (event: AuditEvent) => audited.push(event) };
-  const data = dataHandlers({ redis: () => redis, auditPage: null }, null, audit);
+  const data = dataHandlers({ redis: () => redis, auditLog: null }, null, audit);
   const sessions = { checkPassword: () => expect.unreachable() };
   const handlers = pastHandlers({ backend: node, data, sessions, audit });
   const call = async <Response>(user: string | null, name: keyof Methods, asked: object) => {

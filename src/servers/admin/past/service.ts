@@ -10,8 +10,12 @@ import { type Audit, type AuditDetail, codeOf } from "../../../audit/event.ts";
 import type { Target } from "../../../backup/read/overview.ts";
 import { StrongroomError } from "../../../base/errors.ts";
 import type { PastPage, PastRequest } from "../../../node/restore/past-keys.ts";
+import { systemClock } from "../../../platform/process/clock.ts";
 import { RunCommandsRequestSchema } from "../../../proto/strongroom/admin/v1/data_pb.ts";
 import type * as proto from "../../../proto/strongroom/admin/v1/past_pb.ts";
+import { CommandAccess } from "../../../state/acl/access.ts";
+import { Args } from "../../../state/commands/args.ts";
+import { AccessAudit, type Way } from "../../redis/access-audit.ts";
 import { callerKey } from "../auditing.ts";
 import type { AdminBackend } from "../backend.ts";
 import type { Sessions } from "../console/sessions.ts";
@@ -30,11 +34,13 @@ interface PastDeps {
   readonly data: Pick<DataHandlers, "runCommands">;
   readonly sessions: Pick<Sessions, "checkPassword">;
   readonly audit: Audit;
+  readonly access: AccessAudit;
 }
 
 type Request = proto.GetPastKeyRequest | proto.RestorePastKeysRequest;
 
 const keysMax = 1000;
+const dumpAccess = new CommandAccess("dump", false, { keys: { first: 1, last: 1, step: 1 } });
 const invalid = (why: string) => new StrongroomError("ADMIN_REQUEST_INVALID", why);
 const forbidden = (why: string) => new StrongroomError("DATA_FORBIDDEN", why);
 
@@ -101,7 +107,17 @@ class PastCall {
     const errors = (await this.send(dumps, true)).map(errorOf);
     if (errors.some((error) => error?.startsWith("NOPERM") === false))
       throw new StrongroomError("DATA_UNAVAILABLE", "no group serves the slot of a key");
+    for (const [n, key] of keys.entries()) if (errors[n] !== null) this.noteAccess(key, "denied");
     return keys.filter((_, n) => errors[n] === null);
+  }
+
+  /** Records that an earlier value is read, like a DUMP of the present one. */
+  noteAccess(key: Buffer, way: Way = "direct"): void {
+    const { context, deps, request } = this;
+    const userName = principalOf(context).user?.name ?? "";
+    const remoteHost = context.values.get(callerKey).from ?? "";
+    const command = { name: context.method.name, access: dumpAccess, spec: null };
+    deps.access.called({ userName, remoteHost }, command, Args.from([key]), request.database, way);
   }
 
   /** @throws DATA_FORBIDDEN. */
@@ -150,6 +166,7 @@ class PastCall {
 async function getKey(call: PastCall, key: Buffer) {
   let value: Partial<ReturnType<typeof describeValue>> = { type: "none", complete: true };
   await call.requireReadable([key]);
+  call.noteAccess(key);
   await call.read({ keys: [key], prefixes: [] }, async (page) => {
     value = page.read((context) => describeValue(context, key));
     await page.confirm();
@@ -166,13 +183,19 @@ async function restoreKeys(call: PastCall, request: proto.RestorePastKeysRequest
   const isRenamed = request.to !== undefined;
   if (isRenamed && (count > 1 || keys.length === 0)) throw invalid("a new name needs a single key");
   await call.requireReadable(keys);
-  await call.read({ keys, prefixes }, async (page) =>
-    to.restore(page, await call.readable(page.keys)),
-  );
+  await call.read({ keys, prefixes }, async (page) => {
+    const readable = await call.readable(page.keys);
+    for (const key of readable) call.noteAccess(key);
+    await to.restore(page, readable);
+  });
   return { ...to.counts, missing: BigInt(to.unseen.size) };
 }
 
-export function pastHandlers(deps: PastDeps): ServiceImpl<typeof proto.PastService> {
+export function pastHandlers(
+  given: Omit<PastDeps, "access">,
+): ServiceImpl<typeof proto.PastService> {
+  const access = new AccessAudit(given.audit, given.backend.engine.users, systemClock);
+  const deps = { ...given, access };
   const streams = new Streams();
   return {
     getPastKey: (request, context) =>

@@ -11,6 +11,7 @@
  * In each case, an option still applies if the database has never stored that kind of setting.
  * @module
  */
+import { isAuditRule } from "../../../state/acl/audit-rules.ts";
 import { defaultName } from "../../../state/acl/directory.ts";
 import { type OptionSet, type Start, startOf } from "../../../state/acl/setting-history.ts";
 import { User } from "../../../state/acl/user.ts";
@@ -126,7 +127,9 @@ export class StartupPlan {
     const previous = history.knowsFile(file.text)
       ? { ...startOf(0, options), overruled: recorded?.overruled ?? new Set<string>() }
       : recorded;
+    const rules = users.all.filter(isAuditRule).map(({ name }) => name);
     const unlisted = [...users.storedRules.keys()]
+      .filter((name) => !rules.includes(name))
       .map((name) => omissionOffer(users, file, name))
       .filter(({ name }) => !options.has(name) && userOf(name) !== defaultName);
     if (previous !== null) {

@@ -20,6 +20,7 @@ import type { RespWriter } from "../../../resp/writer.ts";
 import { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
 import type { ScriptDenial } from "../../../state/machine/script-permissions.ts";
+import { sourceOf } from "../audit.ts";
 import type {
   ConnectionServer,
   ParkedConnection,
@@ -37,7 +38,7 @@ import { confirmLogin } from "./login.ts";
 import { LookAhead } from "./look-ahead.ts";
 import { ConnectionMemory } from "./memory.ts";
 import { ConnectionOutput } from "./output.ts";
-import { noteScriptDenial, recheckWait } from "./permissions.ts";
+import { calledEntry, noteScriptDenial, recheckWait } from "./permissions.ts";
 import { ReplyQueue, waitingCommand } from "./reply-queue.ts";
 import { dropTransaction, listens, newSession, releaseExecWatches } from "./session.ts";
 import { reportSubscriptions } from "./subscription-report.ts";
@@ -162,6 +163,10 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
     const isHeld =
       kind === "engine-busy" || kind === "client-pause" || kind === "leader" || kind === "login";
     return isHeld && command !== null && mayBlock(command.entry, command.args);
+  }
+
+  get remoteHost(): string {
+    return sourceOf(this).from ?? "";
   }
 
   get address(): string {
@@ -545,6 +550,12 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
   parked(): void {
     this.wake();
     if (this.dispatch.restricted) recheckWait(this.server, this);
+  }
+
+  ranInScript(command: CommandSpec | string, db: number, args: Args): void {
+    if (!this.server.access.selectsUser(this.userName)) return;
+    const entry = calledEntry(this.server, command);
+    if (entry !== null) this.server.access.called(this, entry, args, db, "script");
   }
 
   denied(denial: ScriptDenial): void {

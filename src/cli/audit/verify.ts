@@ -4,35 +4,21 @@
  * @module
  */
 
-import { basename, dirname } from "node:path";
 import { gunzipSync } from "node:zlib";
 import type { Command } from "commander";
-import { readHead } from "../audit/chain.ts";
-import { auditPathOf } from "../audit/place.ts";
-import { type AuditReport, type AuditText, verifyAudit } from "../audit/verify.ts";
-import { StrongroomError } from "../base/errors.ts";
-import type { Disk } from "../base/ports.ts";
-import { isSigned } from "../crypto/signature.ts";
-import { addPlaces } from "./admin/target.ts";
-import type { CliContext } from "./context.ts";
-import { publicKeysOf } from "./erase/certificate.ts";
-import { settingsOf } from "./settings/read.ts";
+import { readHead } from "../../audit/chain.ts";
+import { rotatedFiles } from "../../audit/pages.ts";
+import { auditPathOf } from "../../audit/place.ts";
+import { type AuditReport, type AuditText, verifyAudit } from "../../audit/verify.ts";
+import { StrongroomError } from "../../base/errors.ts";
+import type { Disk } from "../../base/ports.ts";
+import { isSigned } from "../../crypto/signature.ts";
+import { addPlaces } from "../admin/target.ts";
+import type { CliContext } from "../context.ts";
+import { publicKeysOf } from "../erase/certificate.ts";
+import { settingsOf } from "../settings/read.ts";
 
-/** The suffix of a rotated file: `.1`, `.2.gz`, `-20261225`. */
-const rotated = /^[.-](\d+)(\.gz)?$/;
 const problemsShownMax = 20;
-
-/** The rotated files of a log, oldest first. */
-function rotatedFiles(disk: Disk, path: string): string[] {
-  const ends = disk
-    .list(dirname(path))
-    .filter((name) => name.startsWith(basename(path)))
-    .map((name) => name.slice(basename(path).length))
-    .filter((end) => rotated.test(end));
-  // A higher number means an older file, whereas a later date means a newer file.
-  const rank = (end: string): number => Number(rotated.exec(end)?.[1]) * (end[0] === "." ? -1 : 1);
-  return ends.sort((one, other) => rank(one) - rank(other)).map((end) => path + end);
-}
 
 function* read(disk: Disk, names: readonly string[]): Generator<AuditText> {
   for (const name of names) {
@@ -92,9 +78,8 @@ function signatureRules(context: CliContext, options: Record<string, unknown>) {
 }
 
 /** @param report - Called with true if the log is intact. */
-export function addAudit(program: Command, context: CliContext, report: (well: boolean) => void) {
+export function addVerify(audit: Command, context: CliContext, report: (well: boolean) => void) {
   const { disk } = context;
-  const audit = program.command("audit").summary("check the audit log");
   addPlaces(audit.command("verify"))
     .summary("check that no line in the audit log was changed, added or removed")
     .description(

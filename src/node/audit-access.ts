@@ -1,0 +1,67 @@
+/**
+ * Gives the audit log the rules for access to data, and the tags that stand for key names. A tag is
+ * the first 8 bytes of an HMAC-SHA-256 under a key derived from the index key, because any other
+ * key is retired by a restore or an erasure, just when the history is needed. See
+ * docs/formats/audit.md.
+ * @module
+ */
+import type { AccessSource, TaggedPattern } from "../audit/access/rule-lines.ts";
+import { allNodesOf } from "../replica/api/all-nodes.ts";
+import type { ClusterView } from "../replica/api/peer-api.ts";
+import type { Replica } from "../replica/replica.ts";
+import { reads, writes } from "../state/acl/access.ts";
+import { type AuditRules, rulePrefix, selects } from "../state/acl/audit-rules.ts";
+
+const tag = Buffer.alloc(8);
+
+export class NodeAccessSource implements AccessSource {
+  readonly #current: () => Replica;
+  readonly #cluster: ClusterView | null;
+  #tagged: { readonly rules: AuditRules; readonly patterns: TaggedPattern[] } | null = null;
+
+  /** @param current - A member replaces its replica when it reopens its data. */
+  constructor(current: () => Replica, cluster: ClusterView | null) {
+    this.#current = current;
+    this.#cluster = cluster;
+  }
+
+  tagOf(buffer: Buffer, start: number, end: number): string | null {
+    const { node, control } = this.#current();
+    const keyId = control.active("index")?.id ?? node.keeper.document.clear?.keyId ?? 0;
+    const mac = node.keystore.auditNames(keyId);
+    mac?.sign(buffer, start, end - start, tag, 0, tag.length);
+    return mac && tag.toString("hex");
+  }
+
+  patterns(): readonly TaggedPattern[] | null {
+    const rules = this.#current().engine.users.auditRules;
+    if (this.#tagged?.rules === rules) return this.#tagged.patterns;
+    const patterns: TaggedPattern[] = [];
+    for (const { users, keys } of rules.patterns) {
+      const text = Buffer.from(`${rulePrefix}${users.text} ${keys.rule}`, "latin1");
+      const tag = this.tagOf(text, 0, text.length);
+      if (tag === null) return null;
+      patterns.push({
+        tag,
+        users: users.text,
+        reads: (keys.allows & reads) !== 0,
+        writes: (keys.allows & writes) !== 0,
+        selects: (key) => selects(keys, key, 0, key.length),
+      });
+    }
+    this.#tagged = { rules, patterns };
+    return patterns;
+  }
+
+  nodeIds(): string[] {
+    const own = this.#current().node.keeper.document.nodeId;
+    return this.#cluster === null ? [own] : allNodesOf(this.#cluster).map(({ nodeId }) => nodeId);
+  }
+
+  watch(changed: () => void): void {
+    const userChanged = (name: string): void => {
+      if (name.startsWith(rulePrefix)) changed();
+    };
+    this.#current().engine.attach({ userChanged });
+  }
+}
