@@ -683,6 +683,15 @@ const rows = {
     remedy:
       "run `strongroom cluster sync-users --from GROUP`, because a revoked login may still work",
   },
+  "volume-stalled": {
+    severity: "warning",
+    area: "service",
+    endedBy: "cause",
+    message: "a volume with a key file, a certificate, the backup or another file does not respond",
+    remedy:
+      "repair the volume or its network file server; the node keeps serving, but may need the " +
+      "file for its next start",
+  },
   "work-crashed": {
     severity: "critical",
     area: "service",

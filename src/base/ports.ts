@@ -275,3 +275,74 @@ export interface Disk {
   /** Size of the volume that contains the directory. */
   volumeBytes(directory: string): number;
 }
+
+/** The status of an opened file, from which its reader decides whether to trust it. */
+export interface ReadStatus {
+  readonly regular: boolean;
+  /** The permission bits, including setuid, setgid and the sticky bit. */
+  readonly mode: number;
+  /** True if the owner is this process's user or root. */
+  readonly ownerTrusted: boolean;
+  /**
+   * True if the file's group is trusted to read it, because either root owns the file and chose the
+   * group, or this process is in the group. Kubernetes (`fsGroup`) and systemd (`LoadCredential`)
+   * create such files.
+   */
+  readonly groupTrusted: boolean;
+  readonly bytes: number;
+}
+
+export interface FileContents {
+  readonly status: ReadStatus;
+  /** The only copy. The caller zeroes a secret, even if it rejects the file. */
+  readonly bytes: Buffer;
+}
+
+export interface ReadOptions {
+  /** A larger file is not read, and yields no bytes. Default: no limit. */
+  readonly bytesMax?: number;
+  /** Neither waits for a pipe or a device, nor reads it. */
+  readonly isRegularOnly?: boolean;
+  /** Replaces the path in VOLUME_STALLED and in the alarm. */
+  readonly subject?: string;
+}
+
+export interface Place {
+  /** The path with symbolic links resolved. */
+  readonly path: string;
+  /** Undefined if unknown. */
+  readonly device: number | undefined;
+}
+
+/**
+ * The files that an operator names outside the data and state directories. Their volumes may hang,
+ * so no method blocks. Each one rejects with Node's errors, or with VOLUME_STALLED after five
+ * seconds without an answer.
+ */
+export interface Volumes {
+  /** The paths whose volumes are not answering. Reading this makes no system call. */
+  readonly stalled: readonly string[];
+  read(path: string, options?: ReadOptions): Promise<FileContents>;
+  /** The names of the regular files in a directory, including symbolic links to such files. */
+  list(directory: string): Promise<string[]>;
+  /** The sorted paths that match a pattern with wildcards. */
+  glob(pattern: string): Promise<string[]>;
+  /** A path that does not exist is on the file system of its nearest existing ancestor. */
+  locate(path: string): Promise<Place>;
+  /** True for a file, and for a directory with an entry whose name has this prefix. */
+  holdsFiles(path: string, prefix: string): Promise<boolean>;
+  /**
+   * Like `Disk.replaceFile`. After VOLUME_STALLED the file keeps its contents, unless the volume
+   * stopped answering during or after the final rename.
+   */
+  replace(path: string, data: Uint8Array): Promise<void>;
+}
+
+/**
+ * The files of a synchronous parser. They come straight from the disk before a node has started,
+ * and from `withFetchedFiles` afterwards.
+ */
+export interface BlockingFiles {
+  read(path: string, options?: ReadOptions): FileContents;
+  glob(pattern: string): string[];
+}

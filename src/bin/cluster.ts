@@ -29,7 +29,7 @@ import { EtcdTls } from "./etcd-tls.ts";
 interface Cluster extends ClusterParts {
   readonly network: PeerConnections;
   /** Reads the TLS files again. The returned function applies them. @throws CONFIG_INVALID. */
-  prepareTls(settings: Settings): () => void;
+  prepareTls(settings: Settings): Promise<() => void>;
 }
 
 function serversOf(access: EtcdAccess, { connect } = new EtcdTls(access)): EtcdServers {
@@ -107,8 +107,9 @@ export async function clusterOf(
     busySigner: new ThreadBusySigner(servers, settings["failure-timeout"], () => home.tls.current),
   });
   const accessChecks = Object.fromEntries(etcds.map(({ name, check }) => [name, check]));
-  const prepareTls = (next: Settings) => {
-    const commits = etcds.map(({ name, tls }) => tls.prepare(etcdAccess(next, name)));
+  const prepareTls = async (next: Settings) => {
+    const commits: (() => void)[] = [];
+    for (const { name, tls } of etcds) commits.push(await tls.prepare(etcdAccess(next, name)));
     return () => {
       for (const commit of commits) commit();
     };

@@ -1,33 +1,48 @@
 /**
  * The TLS files for one etcd. They are read again for each connection, so that a renewal takes
  * effect even on a node that is still waiting for etcd. Hazard: a certificate and its key are not
- * replaced at the same instant, so the last valid files stay in use until the new ones match.
+ * replaced at the same instant, so the last valid files stay in use until the new ones match. They
+ * also stay in use while their volume hangs.
  * @module
  */
-import { readFileSync } from "node:fs";
+
 import { isDeepStrictEqual } from "node:util";
 import { StrongroomError } from "../base/errors.ts";
+import type { BlockingFiles, Volumes } from "../base/ports.ts";
+import { withTimeout } from "../base/timeout.ts";
+import { tlsPaths } from "../cli/machine/link.ts";
 import type { EtcdAccess } from "../cli/settings/etcd-access.ts";
 import { parseCertificates, usedCertificates } from "../platform/net/expiry.ts";
 import { GrpcConnection, type GrpcTls } from "../platform/net/grpc.ts";
 import { clientOptions } from "../platform/net/trust.ts";
 import { systemClock } from "../platform/process/clock.ts";
+import { keepAliveScheduler } from "../platform/process/scheduler.ts";
+import { blockingFiles } from "../platform/volumes/file-calls.ts";
+import { withFetchedFiles } from "../platform/volumes/prefetch.ts";
+import { isStall, systemVolumes } from "../platform/volumes/volumes.ts";
 import { atMember, statusOf } from "../storage/log/etcd/client/maintenance.ts";
 
 const checkEveryMs = 60_000;
+/** A new connection may be urgent, because the leader's lease depends on it. */
+const rereadMsMax = 250;
 
 /** @returns `known` if the files have not changed. @throws CONFIG_INVALID. */
-function readTls({ name, ca, cert, key }: EtcdAccess, known: GrpcTls): GrpcTls {
+function readTls(
+  { name, ca, cert, key }: EtcdAccess,
+  known: GrpcTls,
+  files: BlockingFiles,
+): GrpcTls {
+  const textOf = (path: string): string => files.read(path).bytes.toString("utf8");
   try {
     const tls = {
-      ...(ca === undefined ? {} : { ca: readFileSync(ca, "utf8") }),
-      ...(cert === undefined ? {} : { cert: readFileSync(cert, "utf8") }),
-      ...(key === undefined ? {} : { key: readFileSync(key, "utf8") }),
+      ...(ca === undefined ? {} : { ca: textOf(ca) }),
+      ...(cert === undefined ? {} : { cert: textOf(cert) }),
+      ...(key === undefined ? {} : { key: textOf(key) }),
     };
     if (isDeepStrictEqual(tls, known)) return known;
     for (const pem of [tls.ca, tls.cert]) if (pem !== undefined) parseCertificates(pem);
     if (tls.key === "") throw new TypeError("the key file is empty");
-    clientOptions(tls);
+    clientOptions(tls, tls.ca ?? "");
     return tls;
   } catch (error) {
     const detail = `${name}-ca, ${name}-cert or ${name}-key: ${(error as Error).message}`;
@@ -35,30 +50,46 @@ function readTls({ name, ca, cert, key }: EtcdAccess, known: GrpcTls): GrpcTls {
   }
 }
 
+/** A machine's own files cannot hang, and a connection must never use a distrusted authority. */
+const isInMemory = ({ ca, cert, key }: EtcdAccess): boolean =>
+  [ca, cert, key].every((path) =>
+    [undefined, tlsPaths.ca, tlsPaths.own].some((one) => one === path),
+  );
+
 export class EtcdTls {
   /** The contents of the last valid files. */
   current: GrpcTls = {};
   private access: EtcdAccess;
+  private readonly volumes: Volumes;
   private failure: unknown = null;
   private checkAtMs = 0;
 
-  /** @throws CONFIG_INVALID. */
-  constructor(access: EtcdAccess) {
+  /** Blocks, so call it before the node has started. @throws CONFIG_INVALID. */
+  constructor(access: EtcdAccess, volumes: Volumes = systemVolumes) {
     this.access = access;
-    this.prepare(access)();
+    this.volumes = volumes;
+    this.use(readTls(access, this.current, blockingFiles));
   }
 
   readonly connect = (url: string): GrpcConnection => {
-    this.reread();
-    return new GrpcConnection(url, this.current);
+    const reading = this.reread();
+    if (isInMemory(this.access)) return new GrpcConnection(url, this.current);
+    const waited = withTimeout(keepAliveScheduler, rereadMsMax, reading);
+    return new GrpcConnection(
+      url,
+      waited.then(() => this.current),
+    );
   };
 
-  /** Reads the files at new paths. The returned function applies them. @throws CONFIG_INVALID. */
-  prepare(next: EtcdAccess): () => void {
+  /**
+   * Reads the files at new paths. The returned function applies them.
+   * @throws CONFIG_INVALID, VOLUME_STALLED.
+   */
+  async prepare(next: EtcdAccess): Promise<() => void> {
     // Removing a file needs a restart, like changing the addresses.
     const { ca = this.access.ca, cert = this.access.cert, key = this.access.key } = next;
     const access = { ...this.access, ca, cert, key };
-    const tls = readTls(access, this.current);
+    const tls = await this.read(access);
     return () => {
       this.access = access;
       this.checkAtMs = 0;
@@ -72,11 +103,20 @@ export class EtcdTls {
     if (tls.cert !== undefined) usedCertificates.noteClient(this.access.name, tls.cert);
   }
 
-  private reread(): void {
+  private read(access: EtcdAccess): Promise<GrpcTls> {
+    return withFetchedFiles(this.volumes, (files) => readTls(access, this.current, files));
+  }
+
+  /** Files in memory take effect before this returns its promise. */
+  private async reread(): Promise<void> {
+    const { access, current } = this;
     try {
-      this.use(readTls(this.access, this.current));
+      const isQuick = isInMemory(access);
+      const tls = isQuick ? readTls(access, current, blockingFiles) : await this.read(access);
+      if (this.access === access) this.use(tls);
     } catch (error) {
-      this.failure = error;
+      // A volume that hangs has its own alarm.
+      if (this.access === access && !isStall(error)) this.failure = error;
     }
   }
 
@@ -92,7 +132,7 @@ export class EtcdTls {
       const servers = { connect: this.connect, endpoints, responseBytesMax: 1 << 16 };
       await Promise.all(endpoints.map((url) => atMember(servers, url, statusOf)));
     }
-    if (this.failure !== null) this.reread();
+    if (this.failure !== null) await this.reread();
     if (this.failure !== null) throw this.failure;
   }
 }

@@ -14,7 +14,7 @@ import { hasPassword, type Settings } from "../cli/settings/resolve.ts";
 import { openConfigFile } from "../cli/settings/rewrite.ts";
 import type { StrongroomNode } from "../node/open.ts";
 import { descriptorsMax } from "../platform/disk/descriptors.ts";
-import { NodeDisk } from "../platform/disk/disk.ts";
+import { systemVolumes } from "../platform/volumes/volumes.ts";
 import type { ClusterView } from "../replica/api/peer-api.ts";
 import { openAclFile } from "../servers/net/acl-file.ts";
 import { type ListenOptions, serveRedis } from "../servers/net/listen.ts";
@@ -32,11 +32,11 @@ import { StoredSettings } from "./stored-settings.ts";
 
 /** Returns the file for CONFIG REWRITE, after which the options that it has corrected are known. */
 function configFileOf(path: string, stored: StoredSettings, hooks: ListenHooks): ConfigFile {
-  const file = openConfigFile(path);
+  const file = openConfigFile(systemVolumes, path);
   const write: ConfigFile["write"] = async (changes, users) => {
     const lines = await file.write(changes, users);
     try {
-      stored.reread(hooks.reread());
+      stored.reread(await hooks.reread());
     } catch (error) {
       hooks.logger.warn(loggableFields(error), "the next start would reject the configuration");
     }
@@ -53,7 +53,7 @@ function redisSettings(
 ): Omit<ServerOptions, "port" | "bind" | "unixsocket"> {
   const { aclfile, "data-dir": dataDir } = settings;
   const { path, renames } = settings.file;
-  const aclFile = aclfile === undefined ? null : openAclFile(new NodeDisk(), aclfile, dataDir);
+  const aclFile = aclfile === undefined ? null : openAclFile(systemVolumes, aclfile, dataDir);
   return {
     maxclients: settings.maxclients,
     timeout: settings.timeout,
@@ -216,10 +216,10 @@ function reportLeader(view: ClusterView, logger: Logger): void {
   update();
 }
 
-function prepareTls({ certificates }: Common, next: Settings, logger: Logger): () => void {
-  const commit = certificates?.prepareReload(certificatePaths(next, "tls"));
-  return () => {
-    const settings = commit?.().map((kind) => `tls-${kind}`) ?? [];
+async function prepareTls({ certificates }: Common, next: Settings, logger: Logger) {
+  const commit = await certificates?.prepareReload(certificatePaths(next, "tls"));
+  return async (): Promise<void> => {
+    const settings = (await commit?.())?.map((kind) => `tls-${kind}`) ?? [];
     if (settings.length > 0)
       logger.warn(
         { settings },

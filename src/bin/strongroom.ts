@@ -42,6 +42,7 @@ import { forbidCoreDumps } from "../platform/process/core-dumps.ts";
 import { exitNow } from "../platform/process/exit.ts";
 import { memoryBytes } from "../platform/process/memory.ts";
 import { isService, notifyReady } from "../platform/process/systemd.ts";
+import { systemVolumes } from "../platform/volumes/volumes.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
 import type { PeerConnections } from "../servers/peers/network.ts";
 import { settingOptionsOf } from "../settings/options.ts";
@@ -69,6 +70,7 @@ const programRoot = dirname(fileURLToPath(new URL("../../package.json", import.m
 
 const context: CliContext = {
   disk: new NodeDisk(),
+  volumes: systemVolumes,
   random: systemRandom,
   clock: systemClock,
   out: (line) => void process.stdout.write(`${line}\n`),

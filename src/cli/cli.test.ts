@@ -2,6 +2,7 @@
 // file is overwritten or created for existing data, and errors are printed as code, what, kept,
 // todo.
 // @module-tag slow
+
 import {
   chmodSync,
   mkdirSync,
@@ -21,6 +22,7 @@ import { systemRandom } from "../platform/crypto/random.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
 import { UntrustedDisk } from "../platform/disk/untrusted.ts";
 import { systemClock } from "../platform/process/clock.ts";
+import { systemVolumes } from "../platform/volumes/volumes.ts";
 import { readRunFile, writeRunFile } from "../servers/admin/run-file.ts";
 import { NodeDouble, nodeStatus as status } from "../servers/admin/testing/double.ts";
 import { findSetting, settingNames, settingSections } from "../settings/table.ts";
@@ -87,6 +89,7 @@ beforeEach(() => {
   context = {
     disk: new NodeDisk(),
     random: systemRandom,
+    volumes: systemVolumes,
     clock: systemClock,
     out: (line) => out.push(line),
     err: (line) => err.push(line),

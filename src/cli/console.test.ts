@@ -1,4 +1,5 @@
 // Goal: the browser gets its login token from a complete file that only the user can read.
+
 import { readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
@@ -10,6 +11,7 @@ import {
   replacementCalls,
   testDirectory,
 } from "../platform/testing/system-calls.ts";
+import { systemVolumes } from "../platform/volumes/volumes.ts";
 import { tokenFile } from "../servers/admin/run-file.ts";
 import { disk, openTestPort } from "../servers/admin/testing/port.ts";
 import { addConsole } from "./console.ts";
@@ -21,7 +23,16 @@ test("console: the login page is private, and replaces an earlier file atomicall
   const open = (home: string) => {
     const program = new Command();
     const environment = { BROWSER: "true" };
-    addConsole(program, { disk, random, clock, environment, home, out, err: () => {} });
+    addConsole(program, {
+      disk,
+      volumes: systemVolumes,
+      random,
+      clock,
+      environment,
+      home,
+      out,
+      err: () => {},
+    });
     const target = ["--url", port.url, "--token-file", tokenFile(port.folder)];
     return program.parseAsync(["console", ...target, "--state-dir", home], { from: "user" });
   };

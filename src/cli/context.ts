@@ -5,7 +5,7 @@
  */
 import { join, resolve } from "node:path";
 import type { Readable, Writable } from "node:stream";
-import type { Clock, Disk, Random } from "../base/ports.ts";
+import type { Clock, Disk, Random, Volumes } from "../base/ports.ts";
 
 /** The standard streams, for a command that is interactive or prints bytes. */
 export interface Streams {
@@ -16,6 +16,7 @@ export interface Streams {
 
 export interface CliContext {
   readonly disk: Disk;
+  readonly volumes: Volumes;
   readonly random: Random;
   readonly clock: Clock;
   /** Writes a line to standard output. */

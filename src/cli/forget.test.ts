@@ -1,5 +1,6 @@
 // Goal: one command accepts a replaced data directory, which the node refuses at startup, without
 // changing the data.
+
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -9,6 +10,7 @@ import { KnownData } from "../node/known-database.ts";
 import { systemRandom } from "../platform/crypto/random.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
 import { systemClock } from "../platform/process/clock.ts";
+import { systemVolumes } from "../platform/volumes/volumes.ts";
 import { addForget } from "./forget.ts";
 
 let home: string;
@@ -22,7 +24,14 @@ afterEach(() => rmSync(home, { recursive: true }));
 async function forget(...argv: string[]): Promise<string> {
   const out: string[] = [];
   const print = (line: string): void => void out.push(line);
-  const world = { disk, random: systemRandom, clock: systemClock, environment: {}, home };
+  const world = {
+    disk,
+    random: systemRandom,
+    volumes: systemVolumes,
+    clock: systemClock,
+    environment: {},
+    home,
+  };
   const program = new Command();
   addForget(program, { ...world, out: print, err: print });
   await program.parseAsync(["forget", ...argv], { from: "user" });

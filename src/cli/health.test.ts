@@ -1,7 +1,9 @@
 // Goal: `health` names each alarm, fails only for a critical one, and can acknowledge it.
+
 import { expect, onTestFinished, test, vi } from "vitest";
 import { systemRandom } from "../platform/crypto/random.ts";
 import { systemClock } from "../platform/process/clock.ts";
+import { systemVolumes } from "../platform/volumes/volumes.ts";
 import type { NodeMetrics } from "../replica/metrics.ts";
 import { disk, openTestPort } from "../servers/admin/testing/port.ts";
 import { type Parts, run } from "./program.ts";
@@ -15,7 +17,7 @@ async function healthWith(change: Partial<NodeMetrics>, ...flags: string[]) {
   vi.spyOn(port.node, "metrics").mockReturnValue(metrics);
   const lines: string[] = [];
   const out = (line: string): void => void lines.push(line);
-  const system = { disk, random: systemRandom, clock: systemClock };
+  const system = { disk, random: systemRandom, volumes: systemVolumes, clock: systemClock };
   const context = { ...system, out, err: out, environment: {}, home: port.stateDir };
   const argv = ["health", "--data-dir", port.directory, "--state-dir", port.stateDir, ...flags];
   const parts = {} as Parts<ServedNode>;

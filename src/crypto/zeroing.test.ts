@@ -1,5 +1,6 @@
 // Goal: no operation leaves a copy of a key or a key name in memory.
 // Method: record the buffers and the cipher contexts that it creates, and examine them afterwards.
+
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,6 +8,7 @@ import { afterAll, expect, test, vi } from "vitest";
 import { nodePrimitives } from "../platform/crypto/node.ts";
 import type { Primitives } from "../platform/crypto/primitives.ts";
 import { randomFrom } from "../platform/crypto/random.ts";
+import { inlineVolumes } from "../platform/testing/memory-volumes.ts";
 import { BatchSealer } from "./batch-sealer.ts";
 import { systemDeps } from "./kek/deps.ts";
 import { openKek } from "./kek/open.ts";
@@ -22,9 +24,11 @@ afterAll(() => rmSync(directory, { recursive: true }));
 const path = join(directory, "secret");
 writeFileSync(path, secret, { mode: 0o600 });
 
+const volumes = inlineVolumes();
+
 const useKek = (spec: string) => async (primitives: Primitives) => {
   const environment = { KEK: secret.toString("hex") };
-  const kek = await openKek(spec, { ...systemDeps(), primitives, environment });
+  const kek = await openKek(spec, { ...systemDeps(), primitives, environment, volumes });
   const binding = Buffer.alloc(21);
   (await kek.unwrap(await kek.wrap(secret, binding), binding)).fill(0);
   kek.close();
@@ -33,7 +37,7 @@ const useKek = (spec: string) => async (primitives: Primitives) => {
 const operations: Record<string, (primitives: Primitives) => unknown> = {
   "a KEK file": useKek(`file:${path}`),
   "a KEK variable": useKek("env:KEK"),
-  "a credential file": () => readSecretText(path),
+  "a credential file": () => readSecretText(volumes, path),
   "a signer": () => new Signer(Buffer.from(secret)),
   "a sealer": (primitives) => new BatchSealer(primitives, threeKeys, Buffer.alloc(0)).dispose(),
   "a random seed": () =>

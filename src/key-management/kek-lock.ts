@@ -85,7 +85,7 @@ export class KekLock {
     if (key === undefined) return;
     this.asked.add(kek);
     try {
-      kek.confirm?.();
+      await kek.confirm?.();
       (await unwrapDek(key, cluster, [kek])).fill(0);
       this.openedMs = Math.max(this.openedMs, beganMs);
       this.suspectedSinceMs = null;

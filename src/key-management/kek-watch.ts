@@ -47,7 +47,7 @@ export async function unwrapFailureOf(
   if (wrap === undefined || control.cluster === null)
     return new StrongroomError("KEK_WRONG", `${kek.id} does not wrap key ${id}`);
   try {
-    kek.confirm?.();
+    await kek.confirm?.();
     const raw = await kek.unwrap(wrap.bytes, wrapBinding(control.cluster, purpose, id));
     const same = keystore.matches(id, raw);
     raw.fill(0);
@@ -121,7 +121,7 @@ export function reportMismatch(replica: Replica): void {
 /**
  * Applies the KEKs from a reloaded configuration. Later operations can use only these KEKs.
  * @throws KEK_NOT_CONFIGURED if keys are wrapped but no KEK is configured; KEK_SPEC_INVALID,
- *   KEK_PERMISSIONS. In these cases nothing has changed.
+ *   KEK_PERMISSIONS, KEK_UNAVAILABLE. In these cases nothing has changed.
  */
 export function configureKeks(replica: Replica, specs: readonly string[]): Promise<void> {
   return replica.node.keyTurns.run(async () => {

@@ -159,7 +159,7 @@ class Opening {
       options.lockWithoutKekMs !== undefined && holdsData(disk, options.dataDir);
     const waiting = { scheduler, alarm, stopping, awaitsRevoked };
     const opening = () => openKeks(options.keks, openKek);
-    const kekSet = await (awaitsRevoked ? waitForKek(opening, waiting) : opening());
+    const kekSet = await waitForKek(opening, waiting);
     closers.push(() => kekSet.close());
     await requireOutsideData(system);
     const known = claimKnown(disk, options, alarm);

@@ -20,6 +20,16 @@ import { watchWork } from "./watched-work.ts";
 /** Interval between the ticks of a serving node, in milliseconds. */
 const tickMs = 100;
 
+/** @returns a check that raises the alarm once for each path whose volume stops responding. */
+function volumeCheck({ node }: Replica): () => void {
+  let reported: readonly string[] = [];
+  return () => {
+    const { stalled } = node.volumes;
+    for (const path of stalled) if (!reported.includes(path)) node.alarm("volume-stalled", path);
+    reported = stalled;
+  };
+}
+
 /** Starts the periodic work of a serving node. @returns a function that stops it. */
 export function beginServing(replica: Replica, membership: Membership | null): Close {
   const { destination } = replica.node;
@@ -37,11 +47,13 @@ export function beginServing(replica: Replica, membership: Membership | null): C
   startKeyMaintenance(replica);
   addSoleGroupJob(replica);
   addPlacementJob(replica);
+  const checkVolumes = volumeCheck(replica);
   const tick = (): void => {
     membership?.tick();
     replica.maintenance.tick();
     backup?.tick();
     replica.jobs.tick();
+    checkVolumes();
   };
   const timer = setInterval(() => replica.guarded(tick), tickMs);
   timer.unref();

@@ -2,13 +2,14 @@
  * Assembles the resources of a node, or of a replica that a restore opens without serving it.
  * @module
  */
+
 import { hostname } from "node:os";
 import { type Audit, noAudit } from "../audit/event.ts";
 import { openDestination } from "../backup/write/start.ts";
 import type { AlarmListener } from "../base/alarm.ts";
 import type { StrongroomError } from "../base/errors.ts";
 import { type Build, thisBuild } from "../base/feature-level.ts";
-import type { Clock, Disk, Random, Scheduler, Watchdog } from "../base/ports.ts";
+import type { Clock, Disk, Random, Scheduler, Volumes, Watchdog } from "../base/ports.ts";
 import type { OpenKek } from "../crypto/kek/kek-set.ts";
 import { loadPrimitives, type Primitives } from "../platform/crypto/primitives.ts";
 import { systemRandom } from "../platform/crypto/random.ts";
@@ -18,6 +19,7 @@ import type { ObjectStore } from "../platform/objects/objects.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { memoryBytes } from "../platform/process/memory.ts";
 import { systemScheduler } from "../platform/process/scheduler.ts";
+import { systemVolumes } from "../platform/volumes/volumes.ts";
 import { Activity } from "../replica/api/activity.ts";
 import { ActivityFile } from "../replica/api/activity-file.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
@@ -46,6 +48,7 @@ export interface NodeDeps {
   readonly destination?: ObjectStore;
   readonly clock?: Clock;
   readonly disk?: Disk;
+  readonly volumes?: Volumes;
   readonly random?: Random;
   readonly scheduler?: Scheduler;
   readonly primitives?: Primitives;
@@ -110,6 +113,7 @@ export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
     destination: openDestination(options, deps.destination),
     startedMs: clock.monotonicMs(),
     disk,
+    volumes: deps.volumes ?? systemVolumes,
     clock,
     random: deps.random ?? systemRandom,
     scheduler,

@@ -36,6 +36,8 @@ export interface NodeMetrics {
   /** See `AlarmCounts.agesMs` and `AlarmFile.unacknowledged`. */
   readonly alarmAgesMs: ReadonlyMap<AlarmEvent, number>;
   readonly unacknowledgedAlarms: ReadonlyMap<AlarmEvent, number>;
+  /** See `Volumes.stalled`. */
+  readonly stalledVolumes: readonly string[];
   /** Time from the append of a batch until its commands were answered, counted per command. */
   readonly writes: Histogram;
   readonly batches: number;
@@ -141,6 +143,7 @@ export function metricsOf(group: Replica): NodeMetrics {
     },
     prepareCounts: () => engine.reads.listings.prepareCounts(),
     disk: space.usage,
+    stalledVolumes: node.volumes.stalled,
     jobFailures: group.jobs.failures,
     cluster: clusterMetrics(group),
     hits: databases.hits,

@@ -8,7 +8,7 @@ import type { Audit } from "../audit/event.ts";
 import type { Alarm } from "../base/alarm.ts";
 import type { StrongroomError } from "../base/errors.ts";
 import type { Build } from "../base/feature-level.ts";
-import type { Clock, Disk, Random, Scheduler, Watchdog } from "../base/ports.ts";
+import type { Clock, Disk, Random, Scheduler, Volumes, Watchdog } from "../base/ports.ts";
 import type { TurnQueue } from "../base/turn-queue.ts";
 import type { KeyringFileKeeper } from "../control/keeper.ts";
 import type { MacSource } from "../control/macs.ts";
@@ -42,7 +42,9 @@ export interface NodeSystem {
   readonly host: string;
   /** Measured on the monotonic clock. */
   readonly startedMs: number;
+  /** For the data and state directories only. */
   readonly disk: Disk;
+  readonly volumes: Volumes;
   readonly clock: Clock;
   readonly random: Random;
   readonly scheduler: Scheduler;

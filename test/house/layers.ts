@@ -27,7 +27,7 @@ const orders: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["bin", "index.ts"],
   ],
   console: [["api"], ["ui"], ["pages"], ["shell"], [""]],
-  "src/platform": [["native"], ["crypto", "process"], ["net", "disk"], ["objects"]],
+  "src/platform": [["native"], ["crypto", "process"], ["disk"], ["volumes"], ["net"], ["objects"]],
   "src/crypto": [[""], ["kek"]],
   "src/formats": [
     ["files", "codec"],

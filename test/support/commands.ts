@@ -14,6 +14,7 @@ import { NodeDisk } from "../../src/platform/disk/disk.ts";
 import { systemClock } from "../../src/platform/process/clock.ts";
 import { sized } from "../../src/platform/testing/sized.ts";
 import { pause } from "../../src/platform/testing/wait.ts";
+import { systemVolumes } from "../../src/platform/volumes/volumes.ts";
 import type { Ended } from "./process.ts";
 import { startProgram } from "./program.ts";
 
@@ -37,6 +38,7 @@ async function runHere(words: readonly string[], environment: Environment): Prom
   const context = {
     disk: new NodeDisk(),
     random: systemRandom,
+    volumes: systemVolumes,
     clock: systemClock,
     out: print,
     err: print,

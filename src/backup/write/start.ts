@@ -4,9 +4,9 @@
  * operator has made it required.
  * @module
  */
+
 import { isAbsolute, relative } from "node:path";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
-import { locateDirectory } from "../../platform/objects/directory.ts";
 import {
   appendOnly,
   checkCreateOnce,
@@ -14,6 +14,7 @@ import {
   withinAnswer,
 } from "../../platform/objects/objects.ts";
 import { openObjectStore } from "../../platform/objects/open.ts";
+import { placeOf } from "../../platform/volumes/volumes.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import type { BackupReplica } from "../backup-replica.ts";
@@ -57,7 +58,7 @@ function openConfigured(options: NodeOptions): ObjectStore | null {
 export async function requireOutsideData(system: NodeSystem): Promise<void> {
   const { destination, disk, options } = system;
   if (destination === null || !isAbsolute(destination.url)) return;
-  const { path } = await locateDirectory(destination.url, answerMsMax);
+  const { path } = await placeOf(system.volumes, destination.url);
   const below = relative(disk.realPath(options.dataDir), path);
   if (below.split("/")[0] !== "..") throw invalid("backup must be outside the data directory");
 }

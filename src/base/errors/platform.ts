@@ -5,6 +5,14 @@
 import type { ErrorRow } from "./row.ts";
 
 export const platformErrors = {
+  VOLUME_STALLED: {
+    retryable: true,
+    what: "a file cannot be reached",
+    kept:
+      "the node keeps serving with what it has read before. A file that was being replaced has " +
+      "either its old or its new contents",
+    todo: "repair the volume or its network file server, and then repeat the command",
+  },
   DESTINATION_INVALID: {
     retryable: false,
     what: "the backup destination is not valid",

@@ -3,9 +3,11 @@
  * the other commands that read the backup, they need no KEK, and act as one of today's ACL users.
  * @module
  */
+
 import { type Command, Option } from "commander";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { takeVariable } from "../../platform/process/variables.ts";
+import { blockingFiles } from "../../platform/volumes/file-calls.ts";
 import type * as proto from "../../proto/strongroom/admin/v1/past_pb.ts";
 import { indexOf } from "../admin/arguments.ts";
 import { print, renderTime } from "../admin/print.ts";
@@ -49,7 +51,7 @@ function commonOf(context: CliContext, { time, before, db, user, passwordFile }:
   const password =
     typeof passwordFile === "string"
       ? readText(context, passwordFile, "--password-file").trimEnd()
-      : (takeVariable(context.environment, [passwordVariable]) ?? "");
+      : (takeVariable(context.environment, [passwordVariable], blockingFiles) ?? "");
   return { moment, database: Number(db), login: { user: String(user), password } };
 }
 

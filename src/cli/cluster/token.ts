@@ -11,7 +11,7 @@ import { print } from "../admin/print.ts";
 import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 import type { FileEntry } from "../settings/file.ts";
-import { settingsOf } from "../settings/read.ts";
+import { type SettingsContext, settingsOf } from "../settings/read.ts";
 import type { Settings } from "../settings/resolve.ts";
 
 /** The token of the group that the client is connected to. @throws CLUSTER_NONE. */
@@ -25,7 +25,7 @@ export async function tokenOf(client: AdminClient): Promise<string> {
  * @throws CONFIG_INVALID, CONFIG_UNREADABLE, CONFIG_UNSAFE.
  */
 export function joinSettingsOf(
-  context: CliContext,
+  context: SettingsContext,
   token: string,
   options: Options,
   redisFlags?: readonly FileEntry[],

@@ -8,6 +8,7 @@ import { unescape as percentDecode } from "node:querystring";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Endpoint } from "../../import/client.ts";
 import { readVariableFile } from "../../platform/process/variables.ts";
+import { blockingFiles } from "../../platform/volumes/file-calls.ts";
 import type { CliContext } from "../context.ts";
 
 /** The sources of passwords and certificates. */
@@ -90,6 +91,9 @@ export function endpointOf(
     host: url.hostname.replace(/^\[|\]$/g, ""),
     port: url.port === "" ? defaultPort : Number(url.port),
     tls: url.protocol === "rediss:" ? tls : null,
-    login: loginOf(url, secret ?? readVariableFile(environment, variable) ?? environment[variable]),
+    login: loginOf(
+      url,
+      secret ?? readVariableFile(environment, variable, blockingFiles) ?? environment[variable],
+    ),
   };
 }

@@ -12,6 +12,7 @@ import { systemRandom } from "../../platform/crypto/random.ts";
 import { NodeDisk } from "../../platform/disk/disk.ts";
 import { systemClock } from "../../platform/process/clock.ts";
 import { pause } from "../../platform/testing/wait.ts";
+import { systemVolumes } from "../../platform/volumes/volumes.ts";
 import type { KekInfo } from "../../replica/api/key-api.ts";
 import { tokenFile } from "../../servers/admin/run-file.ts";
 import { openTestPort, type TestPort } from "../../servers/admin/testing/port.ts";
@@ -46,6 +47,7 @@ function context(): CliContext {
   return {
     disk: new NodeDisk(),
     random: systemRandom,
+    volumes: systemVolumes,
     clock: systemClock,
     out: (line) => out.push(line),
     err: (line) => err.push(line),

@@ -1,6 +1,7 @@
 // Goal: only one supervisor holds an etcd directory, and it stops only if another one evicts it.
 // It runs only at its own address.
 // @module-tag virtual-time
+
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
@@ -8,11 +9,21 @@ import { systemRandom as random } from "../../platform/crypto/random.ts";
 import { systemClock as clock } from "../../platform/process/clock.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { pause } from "../../platform/testing/wait.ts";
+import { systemVolumes } from "../../platform/volumes/volumes.ts";
 import { Host } from "./host.ts";
 import { type MachineRequest, machineSettings } from "./request.ts";
 
 async function hostOn(disk: MemoryDisk, options = {}): Promise<Host> {
-  const context = { disk, random, clock, environment: {}, home: "/home", out() {}, err() {} };
+  const context = {
+    disk,
+    volumes: systemVolumes,
+    random,
+    clock,
+    environment: {},
+    home: "/home",
+    out() {},
+    err() {},
+  };
   const request: MachineRequest = {
     command: "recover",
     options: { announce: "127.0.0.1", ...options },

@@ -22,7 +22,7 @@ export async function requireListeners({ settings }: Host): Promise<void> {
       for (const name of clientPorts) places.push([host, settings[name]]);
   for (const [host, port] of places)
     if (port > 0) (await HeldPort.open(parseBind(host).host, port, "")).release();
-  clientPortCertificates(settings)?.prepareReload();
+  await clientPortCertificates(settings)?.prepareReload();
   const ofAdmin = certificatePaths(settings, "admin-tls");
-  if (ofAdmin) new PortCertificates(ofAdmin, { code: "ADMIN_TLS_INVALID" }).prepareReload();
+  if (ofAdmin) await new PortCertificates(ofAdmin, { code: "ADMIN_TLS_INVALID" }).prepareReload();
 }

@@ -4,6 +4,7 @@
  * reads only from copies.
  * @module
  */
+
 import { isIP } from "node:net";
 import { isLoopback, splitAddress } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
@@ -15,6 +16,7 @@ import { memoryBytes } from "../../platform/process/memory.ts";
 import type { Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 import { isInside } from "../key-file.ts";
+import { checkAuditFile } from "../settings/audit-file.ts";
 import { checkMemory, checkSettings } from "../settings/check.ts";
 import { clusterAddresses, etcdDirOf } from "../settings/cluster.ts";
 import type { FileEntry } from "../settings/file.ts";
@@ -102,6 +104,7 @@ export async function machineSettings(
   const defaults = { ...flags, bind: isLoopback(host) ? [host] : ["127.0.0.1", host] };
   const settings = read(defaults);
   checkSupported(settings, address);
+  checkAuditFile(context, settings);
   checkMemory(settings, memoryBytes(context.disk));
   return { settings, defaults, address, flags, listenHost: await localHostOf(address) };
 }

@@ -6,6 +6,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { BlockingFiles } from "../../base/ports.ts";
 import { protocolVersion } from "../../base/protocol.ts";
 import { endpointsOf } from "../../cluster/machines/addresses.ts";
 import { tokenOf } from "../../cluster/machines/machines.ts";
@@ -95,9 +96,9 @@ export class Supervised {
   }
 
   /** @throws CONFIG_*. */
-  settings(): Settings {
+  settings(files: BlockingFiles): Settings {
     const { options, redisFlags, defaults, file, hasWaited } = this.orders;
-    const given = settingsOf(this.context, options, redisFlags, defaults);
+    const given = settingsOf({ ...this.context, files }, options, redisFlags, defaults);
     return {
       ...given,
       etcd: this.endpoints,

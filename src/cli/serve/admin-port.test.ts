@@ -1,5 +1,6 @@
 // Goal: the admin token goes to its own node, even while a node starts after one that was killed,
 // because another program may have the old address by then.
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,6 +11,7 @@ import { systemRandom } from "../../platform/crypto/random.ts";
 import { NodeDisk } from "../../platform/disk/disk.ts";
 import { systemClock } from "../../platform/process/clock.ts";
 import { randomOf } from "../../platform/testing/random.ts";
+import { systemVolumes } from "../../platform/volumes/volumes.ts";
 import { findNode } from "../../servers/admin/find.ts";
 import { readRunFile, tokenFile, writeRunFile } from "../../servers/admin/run-file.ts";
 import { NodeDouble } from "../../servers/admin/testing/double.ts";
@@ -48,7 +50,16 @@ test("confidentiality: no new token goes to the address of a killed node", async
   const flags = { "data-dir": dataDir, "state-dir": stateDir, "admin-port": "0" };
   const { settings } = resolveSettings({ flags, environment: {} });
   const out = (): void => {};
-  const context = { disk, random, clock: systemClock, out, err: out, environment: {}, home: "" };
+  const context = {
+    disk,
+    volumes: systemVolumes,
+    random,
+    clock: systemClock,
+    out,
+    err: out,
+    environment: {},
+    home: "",
+  };
   const logger = openLogger("silent");
   const progress = new StartProgress(systemClock, logger);
   const port = await openAdminPort(

@@ -86,7 +86,7 @@ export interface AdminPort {
    * Reads the certificates again. The returned function applies them to new connections.
    * @throws ADMIN_TLS_INVALID.
    */
-  prepareTls(settings: Settings): () => void;
+  prepareTls(settings: Settings): Promise<() => unknown>;
   close(): Promise<void>;
 }
 
@@ -204,7 +204,7 @@ export async function openAdminPort(
       server.attach(servicesOf(context, settings, auditLog, node, () => progress.ongoing ?? [])),
     noteListening: () => runFile.noteListening(),
     noteCertificate: (pem) => runFile.noteCertificate(pem),
-    prepareTls: (next) => {
+    prepareTls: async (next) => {
       const given = certificatePaths(next, "admin-tls");
       if (tls === undefined || given === undefined) return () => {};
       // Client certificate verification can be turned on or off only by a restart.

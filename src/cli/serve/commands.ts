@@ -3,11 +3,14 @@
  * and `cluster recover --lost`. If the cluster runs its own etcd, they start a supervisor instead.
  * @module
  */
+
 import { existsSync } from "node:fs";
 import { type Command, Option } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
+import type { BlockingFiles } from "../../base/ports.ts";
 import { memberFilePath } from "../../cluster/machines/member-file.ts";
 import { isMachineToken } from "../../cluster/machines/token.ts";
+import { blockingFiles } from "../../platform/volumes/file-calls.ts";
 import { type Options, readText } from "../admin/target.ts";
 import { joinSettingsOf } from "../cluster/token.ts";
 import type { CliContext } from "../context.ts";
@@ -17,7 +20,7 @@ import type { BackupCheckParts } from "../machine/backup-checks.ts";
 import type { Start } from "../machine/request.ts";
 import type { Supervised } from "../machine/supervised.ts";
 import { etcdDirOf } from "../settings/cluster.ts";
-import { prepareDrillNode } from "../settings/drill.ts";
+import { drillNodeSettings, prepareDrillNode } from "../settings/drill.ts";
 import { checkEnvironment } from "../settings/environment.ts";
 import type { FileEntry } from "../settings/file.ts";
 import { checkOutsideProgram } from "../settings/program-folder.ts";
@@ -60,7 +63,11 @@ export async function runNode<Node extends ServedNode>(
 ): Promise<number> {
   const { context, parts, stop, version, redisFlags } = on;
   parts.onStart?.();
-  const run = async (settings: Settings, reread: () => Settings, { defaultKeyFile }: Options) => {
+  const run = async (
+    settings: Settings,
+    reread: (files: BlockingFiles) => Settings,
+    { defaultKeyFile }: Options,
+  ) => {
     const { serve } = await import("./serve.ts");
     const request = { settings, reread, useDefaultKeyFile: defaultKeyFile === true, version };
     return serve(context, parts, request, stop, openLogger(settings["log-level"]));
@@ -68,18 +75,20 @@ export async function runNode<Node extends ServedNode>(
   if (options.machineNode === true && process.connected) {
     const supervised = new (await import("../machine/supervised.ts")).Supervised(context, stop);
     parts.onSupervised?.(supervised);
-    const reread = (): Settings => supervised.settings();
-    return supervised.run(() => run(reread(), reread, supervised.orders.options));
+    const reread = (files: BlockingFiles): Settings => supervised.settings(files);
+    return supervised.run(() => run(reread(blockingFiles), reread, supervised.orders.options));
   }
   const isExternal = token !== undefined && !isMachineToken(token);
-  const reread = (): Settings => {
-    if (isExternal) return joinSettingsOf(context, token, options, redisFlags);
-    const given = settingsOf(context, options, redisFlags);
-    const { drill } = options;
-    return typeof drill === "string" ? prepareDrillNode(context.disk, given, drill) : given;
-  };
+  const read = (files: BlockingFiles): Settings =>
+    isExternal
+      ? joinSettingsOf({ ...context, files }, token, options, redisFlags)
+      : settingsOf({ ...context, files }, options, redisFlags);
+  const drill = !isExternal && typeof options.drill === "string" ? options.drill : null;
+  const reread = (files: BlockingFiles): Settings =>
+    drill === null ? read(files) : drillNodeSettings(read(files), drill);
   const environment = { ...context.environment };
-  const settings = reread();
+  const given = read(blockingFiles);
+  const settings = drill === null ? given : prepareDrillNode(context.disk, given, drill);
   checkOutsideProgram(context, settings["data-dir"]);
   checkEnvironment(context.environment, settings.kek);
   if (isExternal && (options.replace ?? options.setupOnly) !== undefined)

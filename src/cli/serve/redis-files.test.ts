@@ -1,15 +1,19 @@
 // Goal: the files that Redis has left behind are reported and make SAVE fail, for exactly as long
 // as they exist, and a volume that hangs or fails holds nothing up.
 // Method: real directories and configuration lines. The test decides when the next search starts.
+
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { StrongroomError } from "../../base/errors.ts";
 import type { Scheduler } from "../../base/ports.ts";
-import { holdsFiles } from "../../platform/objects/directory.ts";
+import { systemVolumes } from "../../platform/volumes/volumes.ts";
 import { FakeServer } from "../../servers/redis/testing/fake.ts";
 import { resolveSettings } from "../settings/resolve.ts";
 import { RedisFiles } from "./redis-files.ts";
+
+const holdsFiles = (path: string, prefix: string) => systemVolumes.holdsFiles(path, prefix);
 
 const settingsOf = (text: string) =>
   resolveSettings({ flags: {}, environment: {}, file: { name: "redis.conf", text } }).settings;
@@ -25,7 +29,11 @@ function watched(lines: string, names: readonly string[], find = holdsFiles) {
   let searched = Promise.withResolvers<() => void>();
   const delay = () => new Promise<void>((resume) => searched.resolve(resume));
   const logger = { warn: vi.fn() };
-  const deps = { holdsFiles: find, scheduler: { delay } as unknown as Scheduler, logger };
+  const deps = {
+    volumes: { holdsFiles: find },
+    scheduler: { delay } as unknown as Scheduler,
+    logger,
+  };
   const files = new RedisFiles(settingsOf(`dir ${folder}\n${lines}\n`), deps);
   void files.watch();
   /** Resolves after a search that began after the call. */
@@ -103,4 +111,13 @@ test("Redis's files: an error is logged once, and does not clear the risk", asyn
   await search();
   expect(files.risks).toHaveLength(1);
   expect(warn.mock.calls.slice(1)).toEqual([[expect.anything(), expect.stringMatching(/^could/)]]);
+});
+
+test("Redis's files: a hang ends the search, and keeps the risk", async () => {
+  const find = vi.fn(holdsFiles);
+  const { files, search } = watched("", ["dump.rdb"], find);
+  await search();
+  find.mockClear().mockRejectedValue(new StrongroomError("VOLUME_STALLED"));
+  await search();
+  expect([find.mock.calls.length, files.risks.length]).toEqual([1, 1]);
 });

@@ -3,13 +3,15 @@
  * node never updates them, so a backup job that sends BGSAVE and copies dump.rdb would keep
  * succeeding with the data from before the move.
  *
- * Hazard: `dir` may be on a volume that hangs. Nothing waits for the search, and only one call is
- * pending at a time, so that it occupies at most one thread.
+ * Hazard: `dir` may be on a volume that hangs. Nothing waits for the search, and it ends at the
+ * first path that does not answer, so that it occupies at most one thread.
  * @module
  */
+
 import { basename, resolve } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
-import type { Scheduler } from "../../base/ports.ts";
+import type { Scheduler, Volumes } from "../../base/ports.ts";
+import { isStall } from "../../platform/volumes/volumes.ts";
 import type { Risk } from "../../servers/admin/doctor/risks.ts";
 import type { OldFiles } from "../../servers/redis/old-files.ts";
 import type { Settings } from "../settings/resolve.ts";
@@ -20,8 +22,7 @@ const pauseMs = 10_000;
 const foundPauseMs = 1000;
 
 interface WatchDeps {
-  /** See `holdsFiles`. */
-  readonly holdsFiles: (path: string, prefix: string, signal: AbortSignal) => Promise<boolean>;
+  readonly volumes: Pick<Volumes, "holdsFiles">;
   readonly scheduler: Scheduler;
   readonly logger: Pick<Logger, "warn">;
 }
@@ -92,7 +93,11 @@ export class RedisFiles implements OldFiles {
 
   private async search(): Promise<void> {
     const found: string[] = [];
-    for (const path of this.candidates) if (await this.exists(path)) found.push(path);
+    for (const path of this.candidates) {
+      const exists = await this.exists(path);
+      if (exists === "stalled") return;
+      if (exists) found.push(path);
+    }
     const isNew = found.some((path) => !this.found.includes(path));
     this.found = found;
     this.hasFailedSave &&= found.length > 0;
@@ -102,11 +107,12 @@ export class RedisFiles implements OldFiles {
   }
 
   /** If the path cannot be examined, the previous answer stands. */
-  private async exists(path: string): Promise<boolean> {
-    const { holdsFiles, logger } = this.deps;
+  private async exists(path: string): Promise<boolean | "stalled"> {
+    const { volumes, logger } = this.deps;
     try {
-      return await holdsFiles(path, this.settings.file.redisFiles.aof, this.ending.signal);
+      return await volumes.holdsFiles(path, this.settings.file.redisFiles.aof);
     } catch (error) {
+      if (isStall(error)) return "stalled";
       if (!this.hasWarned)
         logger.warn(
           { path, ...loggableFields(error) },

@@ -9,7 +9,7 @@ import { type SettingName, settingNames, settingTable } from "../../settings/tab
 import type { Settings } from "../settings/resolve.ts";
 import { type Logger, loggableFields } from "./logger.ts";
 
-type Commit = () => void;
+type Commit = () => unknown;
 
 /**
  * Validates the new settings, or throws without changing anything. The returned function applies
@@ -60,7 +60,7 @@ export function withEarlierSecrets(before: Settings, after: Settings): Settings 
 }
 
 export class Reload {
-  private readonly read: () => Settings;
+  private readonly read: () => Settings | Promise<Settings>;
   private readonly logger: Logger;
   /**
    * Null while the node is starting. A reload requested during startup runs once the node is
@@ -72,7 +72,7 @@ export class Reload {
   private busy = false;
 
   /** @param read - Throws if the settings are invalid. */
-  constructor(read: () => Settings, logger: Logger) {
+  constructor(read: () => Settings | Promise<Settings>, logger: Logger) {
     this.read = read;
     this.logger = logger;
   }
@@ -101,12 +101,12 @@ export class Reload {
     while (this.asked) {
       this.asked = false;
       try {
-        const settings = this.read();
+        const settings = await this.read();
         const commits: Commit[] = [];
         for (const take of this.parts ?? []) commits.push(await take(settings));
         // The node may be closing by now.
         if (this.parts === null) break;
-        for (const commit of commits) commit();
+        for (const commit of commits) await commit();
         this.logger.info("the configuration was reloaded");
       } catch (error) {
         this.logger.error(

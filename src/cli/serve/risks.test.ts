@@ -1,11 +1,12 @@
 // Goal: each unsafe setup is reported with the right urgency, and a safe one is not.
 // Method: start from a safe setup, and change one thing at a time. Paths are real.
+
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { thisBuild } from "../../base/feature-level.ts";
-import { NodeDisk } from "../../platform/disk/disk.ts";
+import { systemVolumes } from "../../platform/volumes/volumes.ts";
 import type { KeyInfo } from "../../replica/api/key-api.ts";
 import { alarmOfRisk, mergeAlarms } from "../../servers/admin/doctor/alarms.ts";
 import type { Risk } from "../../servers/admin/doctor/risks.ts";
@@ -111,7 +112,9 @@ test("risks: a key file next to the data or the backup is found, even through a 
       backup,
       ...more,
     };
-    return brief(await placementRisks({ disk: new NodeDisk(), environment }, settings as Settings));
+    return brief(
+      await placementRisks({ volumes: systemVolumes, environment }, settings as Settings),
+    );
   };
   expect([await found("env:KEK"), await found("file:/dev/null")]).toEqual(["", ""]);
   expect(await found(`file:${home}/data/..kek`)).toBe("kek-with-data critical");

@@ -1,19 +1,16 @@
 /**
  * Finds the risks in a node's setup, each with its remedy. Hazard: a network file system may hang.
- * Paths are therefore examined only at startup and after a reload, and the backup directory, which
- * the node can do without, is examined with a timeout.
+ * Paths are therefore examined only at startup and after a reload, and with a timeout.
  * @module
  */
 
-import { dirname, resolve } from "node:path";
-import { answerMsMax } from "../../backup/write/start.ts";
 import { isLoopback, parseBind } from "../../base/address.ts";
 import { hasFeature, missingAt } from "../../base/feature-level.ts";
-import type { Disk } from "../../base/ports.ts";
+import type { Place } from "../../base/ports.ts";
 import { splitSpec } from "../../crypto/kek/spec.ts";
 import { type CertificateExpiry, usedCertificates } from "../../platform/net/expiry.ts";
-import { locateDirectory, type Place } from "../../platform/objects/directory.ts";
 import { maySwapInPlaintext } from "../../platform/process/swap.ts";
+import { placeOf } from "../../platform/volumes/volumes.ts";
 import type { ClusterStatus, NearLimit } from "../../replica/api/api.ts";
 import type { BackupStatus } from "../../replica/api/backup-api.ts";
 import type { ErasureSummary } from "../../replica/api/erasure-api.ts";
@@ -34,19 +31,6 @@ const drillDaysMax = 90;
 const certificateDaysMin = 30;
 
 type Found = readonly (Risk | false)[];
-
-/** A path that does not exist yet is on the file system of its nearest existing ancestor. */
-function placeOf(disk: Disk, given: string): Place {
-  try {
-    const path = disk.realPath(given);
-    let existing = path;
-    while (disk.status(existing) === null && existing !== "/") existing = dirname(existing);
-    return { path, device: disk.status(existing)?.device };
-  } catch {
-    // An unreadable path raises a separate alarm.
-    return { path: resolve(given), device: undefined };
-  }
-}
 
 const shareDisk = (one: Place, other: Place): boolean =>
   one.device !== undefined && one.device === other.device;
@@ -79,17 +63,18 @@ function rollbackRisk(
 
 /** The risks that result from where the key files, the data and the backup are stored. */
 export async function placementRisks(
-  { disk, environment }: Pick<CliContext, "disk" | "environment">,
+  { volumes, environment }: Pick<CliContext, "volumes" | "environment">,
   settings: Settings,
 ): Promise<Risk[]> {
-  const data = placeOf(disk, settings["data-dir"]);
+  const data = await placeOf(volumes, settings["data-dir"]);
+  const state = await placeOf(volumes, settings["state-dir"]);
   const { backup: destination = "" } = settings;
   const isDirectory = destination !== "" && !destination.startsWith("s3://");
-  const backup = isDirectory ? await locateDirectory(destination, answerMsMax) : null;
+  const backup = isDirectory ? await placeOf(volumes, destination) : null;
   const isBackupNear = backup !== null && shareDisk(backup, data);
-  const keyFiles = settings.kek
-    .flatMap((spec) => keyFileOf(spec, environment) ?? [])
-    .map((path) => placeOf(disk, path));
+  const keyFiles: Place[] = [];
+  for (const path of settings.kek.flatMap((spec) => keyFileOf(spec, environment) ?? []))
+    keyFiles.push(await placeOf(volumes, path));
   const isIn = (file: Place, folder: Place | null) => !!folder && isInside(file.path, folder.path);
   const isNear = (file: Place): boolean =>
     !isIn(file, data) &&
@@ -117,7 +102,7 @@ export async function placementRisks(
       what: "a KEK file is on the same disk as the data or the backup, so a stolen disk has both",
       todo: "use a key service, or keep the file on another disk (docs/operations/keks.md)",
     },
-    rollbackRisk(settings, shareDisk(placeOf(disk, settings["state-dir"]), data), isBackupNear),
+    rollbackRisk(settings, shareDisk(state, data), isBackupNear),
     isBackupNear && {
       name: "backup-on-data-disk",
       level: "advisory",

@@ -10,12 +10,13 @@ import { type Audit, noAudit } from "../../audit/event.ts";
 import type { AuditLog } from "../../audit/log.ts";
 import type { AuditKeys } from "../../audit/run.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { BlockingFiles } from "../../base/ports.ts";
 import { withTimeout } from "../../base/timeout.ts";
 import { restoreModes } from "../../platform/disk/group-volume.ts";
 import { pathError } from "../../platform/disk/path-errors.ts";
-import { holdsFiles } from "../../platform/objects/directory.ts";
 import { memoryBytes } from "../../platform/process/memory.ts";
 import { keepAliveScheduler, systemScheduler } from "../../platform/process/scheduler.ts";
+import { withFetchedFiles } from "../../platform/volumes/prefetch.ts";
 import { holdsData } from "../../replica/api/data-directory.ts";
 import type { QueueOperations } from "../../replica/api/queue-api.ts";
 import type { CommandMetrics } from "../../replica/metrics.ts";
@@ -24,7 +25,8 @@ import type { Risk } from "../../servers/admin/doctor/risks.ts";
 import type { OldFiles } from "../../servers/redis/old-files.ts";
 import type { RedisServer } from "../../servers/redis/server/server.ts";
 import type { CliContext } from "../context.ts";
-import { defaultKeyFile } from "../key-file.ts";
+import { defaultKeyFile, defaultKeyPath } from "../key-file.ts";
+import { checkAuditFile } from "../settings/audit-file.ts";
 import { checkMemory, checkSettings, warningsOf } from "../settings/check.ts";
 import type { Settings } from "../settings/resolve.ts";
 import type { AdminPort } from "./admin-port.ts";
@@ -57,7 +59,7 @@ export interface Listening {
    * Reads the TLS files again. The returned function applies them to new connections.
    * @throws SERVER_TLS_INVALID.
    */
-  prepareTls?(settings: Settings): () => void;
+  prepareTls?(settings: Settings): ReturnType<Reloadable>;
   /** Names the startup options that differ from the stored values. */
   overruled?(): readonly string[];
   /** Tells `overruled` what the configuration contains now. */
@@ -71,7 +73,7 @@ export interface ListenHooks {
   readonly oldFiles: OldFiles;
   readonly onCertificate: (pem: string) => void;
   /** Reads the settings again. @throws if they are invalid. */
-  reread(): Settings;
+  reread(): Promise<Settings>;
 }
 
 /** Callbacks from a node while it is opening. */
@@ -84,7 +86,7 @@ export interface StartHooks {
   /** Called when startup has to wait. */
   waiting(reason: string): void;
   /** Registers certificates that SIGHUP reloads, like `Listening.prepareTls`. */
-  reloads(prepareTls: (settings: Settings) => () => void): void;
+  reloads(prepareTls: Reloadable): void;
 }
 
 /** The components of a running server. `bin` passes the real ones, and tests pass fakes. */
@@ -104,7 +106,7 @@ export interface ServeParts<Node extends ServedNode> {
 interface ServeRequest {
   readonly settings: Settings;
   /** Reads the settings again, from flags, environment and file. */
-  readonly reread: () => Settings;
+  readonly reread: (files: BlockingFiles) => Settings;
   /** Use the default key file if no KEK is configured, and create it if necessary. */
   readonly useDefaultKeyFile: boolean;
   readonly version: string;
@@ -114,11 +116,13 @@ const closeMsMax = 15_000;
 /** Long enough for two failed checks at an interval of half a second, with a margin. */
 const balancedDelayMs = 2000;
 
+const lacksKek = ({ useDefaultKeyFile }: ServeRequest, { encryption, kek }: Settings): boolean =>
+  useDefaultKeyFile && encryption !== "off" && kek.length === 0;
+
 /** Adds the default key file if it is requested and no KEK is configured. */
 function withKek(context: CliContext, request: ServeRequest): Settings {
   const { settings } = request;
-  const wanted = request.useDefaultKeyFile && settings.encryption !== "off";
-  if (!wanted || settings.kek.length > 0) return settings;
+  if (!lacksKek(request, settings)) return settings;
   const places = { dataDir: settings["data-dir"], stateDir: settings["state-dir"] };
   const key = defaultKeyFile(context, places);
   if (key.made) for (const line of newKeyAdvice(key.path)) context.out(line);
@@ -126,10 +130,16 @@ function withKek(context: CliContext, request: ServeRequest): Settings {
 }
 
 /** Reads the settings again, with the same checks as at startup. */
-function rereadSettings(context: CliContext, request: ServeRequest): Settings {
-  const settings = withEarlierSecrets(request.settings, request.reread());
+async function rereadSettings(context: CliContext, request: ServeRequest): Promise<Settings> {
+  const { volumes } = context;
+  const read = await withFetchedFiles(volumes, request.reread);
+  const settings = withEarlierSecrets(request.settings, read);
   checkSettings(settings);
-  return withKek(context, { ...request, settings });
+  if (!lacksKek(request, settings)) return settings;
+  const path = defaultKeyPath(context);
+  if (path === null || !(await volumes.holdsFiles(path, "")))
+    throw new StrongroomError("KEK_COPY_MISSING", path ?? "");
+  return { ...settings, kek: [`file:${path}`] };
 }
 
 /**
@@ -185,14 +195,18 @@ async function openWithAdminPort<Node extends ServedNode>(
     copying: (done, total) => progress.advance("copying the data from another node", done, total),
     replaying: (index, last) => progress.replaying(index, last),
     waiting: (reason) => progress.waiting(reason),
-    reloads: (prepareTls) => void certificates.push(async (next) => prepareTls(next)),
+    reloads: (prepareTls) => void certificates.push(prepareTls),
   });
   closers.splice(mark, 0, () => node.close());
   return { node, admin: await opened(), certificates };
 }
 
-function watchRedisFiles({ settings, logger }: Starting, closers: Close[]): RedisFiles {
-  const files = new RedisFiles(settings, { holdsFiles, scheduler: systemScheduler, logger });
+function watchRedisFiles(
+  { volumes }: CliContext,
+  { settings, logger }: Starting,
+  closers: Close[],
+): RedisFiles {
+  const files = new RedisFiles(settings, { volumes, scheduler: systemScheduler, logger });
   closers.push(() => files.close());
   void files.watch();
   return files;
@@ -212,7 +226,7 @@ async function start<Node extends ServedNode>(
   const created = settings.etcd.length === 0 && isNew(context, dataDir);
   const reload = new Reload(() => rereadSettings(context, request), logger);
   parts.onHangup?.(() => reload.request());
-  const oldFiles = watchRedisFiles(request, closers);
+  const oldFiles = watchRedisFiles(context, request, closers);
   const { node, admin, certificates } = await openWithAdminPort(context, parts, request, closers);
   const status = await node.status();
   if (!status.encryption)
@@ -241,7 +255,7 @@ async function start<Node extends ServedNode>(
     audit,
     oldFiles,
     onCertificate: admin.noteCertificate,
-    reread: request.reread,
+    reread: () => withFetchedFiles(context.volumes, request.reread),
   };
   const opened = await parts.listen(node, settings, hooks);
   listening = opened;
@@ -342,6 +356,7 @@ export async function serve<Node extends ServedNode>(
   for (const directory of restoreModes(directories))
     logger.warn({ directory }, "removed group access, which fsGroup may have added");
   const settings = withKek(context, request);
+  checkAuditFile(context, settings);
   for (const warning of warningsOf(settings)) logger.warn(warning);
   const auditLog = await openAudit(context, settings, logger);
   const audit = auditLog ?? noAudit;

@@ -77,15 +77,18 @@ export function drillStandbySettings(disk: Disk, settings: Settings, given: stri
   if (given === "") throw invalid("must not be empty");
   const folder = resolve(given);
   requireApart(disk, settings, folder);
+  return inFolder(settings, folder);
+}
+
+function inFolder(settings: Settings, folder: string): Settings {
   const directories = { "data-dir": join(folder, "data"), "state-dir": join(folder, "state") };
   return { ...settings, ...directories, ...portsOf(settings) };
 }
 
 /** ACL SAVE would otherwise replace the real file. @throws ACL_FILE_UNUSABLE. */
-function copyAclFile(disk: Disk, from: string, to: string): string {
+function copyAclFile(disk: Disk, from: string, to: string): void {
   try {
     disk.replaceFile(to, disk.readFile(disk.realPath(from)));
-    return to;
   } catch (cause) {
     const { code, path = from } = cause as NodeJS.ErrnoException;
     throw new StrongroomError("ACL_FILE_UNUSABLE", `${path}: ${code}`, { cause });
@@ -98,8 +101,7 @@ function copyAclFile(disk: Disk, from: string, to: string): string {
  * @throws CONFIG_INVALID, ACL_FILE_UNUSABLE, and the errors of `whereUsable`.
  */
 export function prepareDrillNode(disk: Disk, real: Settings, given: string): Settings {
-  const settings = drillStandbySettings(disk, real, given);
-  const { "data-dir": dataDir, aclfile, unixsocket } = settings;
+  const { "data-dir": dataDir, aclfile } = drillStandbySettings(disk, real, given);
   // A new, empty database would look like a successful drill.
   if (!whereUsable(dataDir, () => holdsData(disk, dataDir) && !isStandby(disk, dataDir)))
     throw invalid(
@@ -108,12 +110,20 @@ export function prepareDrillNode(disk: Disk, real: Settings, given: string): Set
     );
   const backup = resolve(given, "backup");
   whereUsable(backup, () => disk.makeDirectory(backup));
+  if (aclfile) copyAclFile(disk, aclfile, resolve(given, "users.acl"));
+  return drillNodeSettings(real, given);
+}
+
+/** The result of `prepareDrillNode`, without touching any file. */
+export function drillNodeSettings(real: Settings, given: string): Settings {
+  const settings = inFolder(real, resolve(given));
+  const { aclfile, unixsocket } = settings;
   return {
     ...settings,
     ...asSingleNode,
-    backup,
+    backup: resolve(given, "backup"),
     "audit-log": undefined,
-    aclfile: aclfile && copyAclFile(disk, aclfile, resolve(given, "users.acl")),
+    aclfile: aclfile && resolve(given, "users.acl"),
     unixsocket: unixsocket && resolve(given, "socket"),
     // Without a path, CONFIG REWRITE is refused.
     file: { ...settings.file, path: "" },

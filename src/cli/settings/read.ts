@@ -3,11 +3,13 @@
  * file names the KEKs that receive the data keys, so a file that other users can write is refused.
  * @module
  */
-import { closeSync, fstatSync, globSync, openSync, readFileSync } from "node:fs";
+
 import { join, resolve } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
 import { cacheBytesFor, valueBytesFor } from "../../base/memory-budget.ts";
+import type { BlockingFiles, FileContents } from "../../base/ports.ts";
 import { memoryBytes } from "../../platform/process/memory.ts";
+import { blockingFiles } from "../../platform/volumes/file-calls.ts";
 import type { CliContext } from "../context.ts";
 import { givenFlags } from "../flags.ts";
 import type { FileEntry } from "./file.ts";
@@ -21,34 +23,31 @@ import { resolveSettings, type Settings } from "./resolve.ts";
  * @returns the contents, with one character per byte.
  * @throws CONFIG_UNREADABLE, CONFIG_UNSAFE.
  */
-export function readFileOf(path: string): string {
+export function readFileOf(files: BlockingFiles, path: string): string {
+  let file: FileContents;
   try {
-    const file = openSync(path, "r");
-    try {
-      const { mode, uid } = fstatSync(file);
-      if (uid !== 0 && uid !== process.geteuid?.())
-        throw new StrongroomError("CONFIG_UNSAFE", `${path} belongs to another user`);
-      if ((mode & 0o022) !== 0)
-        throw new StrongroomError(
-          "CONFIG_UNSAFE",
-          `${path} has mode 0${(mode & 0o777).toString(8)}`,
-        );
-      return readFileSync(file, "latin1");
-    } finally {
-      closeSync(file);
-    }
+    file = files.read(path);
   } catch (cause) {
-    if (cause instanceof StrongroomError) throw cause;
     const code = (cause as NodeJS.ErrnoException).code ?? "unknown";
     throw new StrongroomError("CONFIG_UNREADABLE", `${path}: ${code}`, { cause });
   }
+  const { mode, ownerTrusted } = file.status;
+  if (!ownerTrusted) throw new StrongroomError("CONFIG_UNSAFE", `${path} belongs to another user`);
+  if ((mode & 0o022) !== 0)
+    throw new StrongroomError("CONFIG_UNSAFE", `${path} has mode 0${(mode & 0o777).toString(8)}`);
+  return file.bytes.toString("latin1");
 }
 
 /** As in Redis, a path with wildcards may match nothing, and its files are read in name order. */
-export const includeFiles: Include = (pattern) => {
-  const names = /[*?[]/.test(pattern) ? globSync(pattern).sort() : [pattern];
-  return names.map((name) => ({ name, text: readFileOf(name) }));
-};
+export function includeFrom(files: BlockingFiles): Include {
+  return (pattern) => {
+    const names = /[*?[]/.test(pattern) ? files.glob(pattern) : [pattern];
+    return names.map((name) => ({ name, text: readFileOf(files, name) }));
+  };
+}
+
+/** A running node supplies `files`, because it must not block on the disk. */
+export type SettingsContext = CliContext & { readonly files?: BlockingFiles };
 
 /**
  * @param redisFlags - See `takeRedisFlags`.
@@ -56,22 +55,24 @@ export const includeFiles: Include = (pattern) => {
  * @throws CONFIG_INVALID, CONFIG_UNREADABLE, CONFIG_UNSAFE.
  */
 export function settingsOf(
-  context: CliContext,
+  context: SettingsContext,
   options: Record<string, unknown>,
   redisFlags?: readonly FileEntry[],
   defaults: Record<string, unknown> = {},
 ): Settings {
+  const { files = blockingFiles } = context;
   const path = options.config ?? context.environment.STRONGROOM_CONFIG;
   if (path === "")
     throw new StrongroomError("CONFIG_INVALID", "--config or STRONGROOM_CONFIG: must not be empty");
-  const file = typeof path === "string" ? { name: path, text: readFileOf(path) } : undefined;
+  const file = typeof path === "string" ? { name: path, text: readFileOf(files, path) } : undefined;
   const sources = {
     flags: givenFlags(options),
     defaults: givenFlags(defaults),
     redisFlags,
     environment: context.environment,
+    files,
   };
-  const all = resolveSettings({ ...sources, ...(file && { file }), include: includeFiles });
+  const all = resolveSettings({ ...sources, ...(file && { file }), include: includeFrom(files) });
   const settings = fitDefaults(all, memoryBytes(context.disk));
   const dataDir = all.origins.has("data-dir") ? settings["data-dir"] : defaultDataDir(context);
   const stateDir = stateDirIn(context, settings["state-dir"]);

@@ -3,9 +3,12 @@
  * are combined, so that a reload of the file can add one.
  * @module
  */
+
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
+import type { BlockingFiles } from "../../base/ports.ts";
 import { readVariableFile } from "../../platform/process/variables.ts";
+import { blockingFiles } from "../../platform/volumes/file-calls.ts";
 import { storedPasswords } from "../../servers/redis/config/options.ts";
 import { environmentName, type Setting, type SettingValue } from "../../settings/spec.ts";
 import {
@@ -82,14 +85,16 @@ interface Sources {
   readonly environment: Record<string, string | undefined>;
   readonly file?: ConfigurationFile;
   readonly include?: Include;
+  /** Reads the files that variables name. */
+  readonly files?: BlockingFiles;
 }
 
-function fromEnvironment(environment: Sources["environment"]): Given {
+function fromEnvironment({ environment, files = blockingFiles }: Sources): Given {
   const given: Given = new Map();
   for (const name of settingNames) {
     const variable = environmentName(name);
     const row: Setting = settingTable[name];
-    const secret = row.secret === true ? readVariableFile(environment, variable) : null;
+    const secret = row.secret === true ? readVariableFile(environment, variable, files) : null;
     if (secret !== null) given.set(name, { texts: [secret], origin: `${variable}_FILE` });
     const text = environment[variable];
     // An empty variable is an error rather than being treated as unset, because an empty password
@@ -159,7 +164,7 @@ function restOf(file: FileSettings, name: string, used: Origins, fsync: unknown)
 
 /** @throws CONFIG_INVALID for the first invalid value. */
 export function resolveSettings(sources: Sources): { settings: Settings; origins: Origins } {
-  const environment = fromEnvironment(sources.environment);
+  const environment = fromEnvironment(sources);
   const file = new FileSettings(sources.file, sources.include, sources.redisFlags);
   const layers = [
     fromFlags(sources.flags),

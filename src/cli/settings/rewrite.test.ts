@@ -3,6 +3,7 @@
 import { statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { inlineVolumes } from "../../platform/testing/memory-volumes.ts";
 import { checkSystemCalls, replacementCalls } from "../../platform/testing/system-calls.ts";
 import { openConfigFile } from "./rewrite.ts";
 
@@ -12,7 +13,7 @@ test("configuration file: it is replaced atomically by a private file", () =>
       const path = join(root, "redis.conf");
       writeFileSync(path, "timeout 1\n");
       return async () => {
-        await openConfigFile(path).write(new Map([["timeout", "2"]]), "");
+        await openConfigFile(inlineVolumes(), path).write(new Map([["timeout", "2"]]), "");
         expect(statSync(path).mode & 0o777).toBe(0o600);
       };
     },

@@ -5,16 +5,17 @@
  * atomically.
  * @module
  */
-import { realpath } from "node:fs/promises";
+
 import { resolve } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
-import { replaceFileAsync } from "../../platform/disk/replace.ts";
+import type { BlockingFiles, Volumes } from "../../base/ports.ts";
+import { withFetchedFiles } from "../../platform/volumes/prefetch.ts";
 import { wordsOf } from "../../servers/redis/config/lines.ts";
 import { type ConfigFile, digestName } from "../../servers/redis/config/options.ts";
 import { canonical } from "../../servers/redis/config/parameters.ts";
 import { bytesOf, isJson, jsonObjectIn, quoted, textOf, wordsIn } from "./file.ts";
 import { renamed } from "./from-file.ts";
-import { includeFiles, readFileOf } from "./read.ts";
+import { includeFrom, readFileOf } from "./read.ts";
 import { type FromFile, resolveSettings } from "./resolve.ts";
 
 type Changes = ReadonlyMap<string, string>;
@@ -80,8 +81,8 @@ export function rewritten(bytes: string, file: string, changes: Changes): string
 }
 
 /** @throws CONFIG_INVALID if the node could not parse the text at startup. */
-function readBack(name: string, text: string): FromFile {
-  const sources = { flags: {}, environment: {}, file: { name, text }, include: includeFiles };
+function readBack(files: BlockingFiles, name: string, text: string): FromFile {
+  const sources = { flags: {}, environment: {}, file: { name, text }, include: includeFrom(files) };
   return resolveSettings(sources).settings.file;
 }
 
@@ -95,24 +96,28 @@ function usersFor({ users, includesUsers }: FromFile, present: string): string |
 }
 
 /** @param path - Absolute path of the file from which the settings were read. */
-export function openConfigFile(path: string): ConfigFile {
+export function openConfigFile(volumes: Volumes, path: string): ConfigFile {
   const write = async (given: Changes, present: string): Promise<string | null> => {
     const changes = new Map(given);
     // In the file, a relative path would be resolved against `dir`.
     for (const [name, value] of given)
       if (renamed.has(name) && value !== "") changes.set(name, bytesOf(resolve(textOf(value))));
-    const before = readFileOf(path);
-    const users = usersFor(readBack(path, rewritten(before, path, changes)), present);
-    if (users !== null) changes.set("user", users);
-    const text = rewritten(before, path, changes);
-    const after = readBack(path, text);
+    const { text, lines } = await withFetchedFiles(volumes, (files) => {
+      const before = readFileOf(files, path);
+      const users = usersFor(readBack(files, path, rewritten(before, path, changes)), present);
+      const all = users === null ? changes : new Map(changes).set("user", users);
+      const text = rewritten(before, path, all);
+      const after = readBack(files, path, text);
+      return { text, lines: users === null ? null : after.users };
+    });
     try {
-      await replaceFileAsync(await realpath(path), Buffer.from(text, "latin1"), 0o600);
+      await volumes.replace((await volumes.locate(path)).path, Buffer.from(text, "latin1"));
     } catch (cause) {
+      if (cause instanceof StrongroomError) throw cause;
       const code = (cause as NodeJS.ErrnoException).code ?? "unknown";
       throw new StrongroomError("CONFIG_UNWRITABLE", `${path}: ${code}`, { cause });
     }
-    return users === null ? null : after.users;
+    return lines;
   };
   return { path, write };
 }

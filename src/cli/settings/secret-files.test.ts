@@ -1,11 +1,13 @@
 // Goal: every secret can come from the file in a `…_FILE` variable, and a mistake never results in
 // a node without a password.
+
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { readKekVariable } from "../../crypto/kek/env.ts";
 import { takeVariable } from "../../platform/process/variables.ts";
+import { blockingFiles } from "../../platform/volumes/file-calls.ts";
 import { environmentName } from "../../settings/spec.ts";
 import { findSetting, settingNames } from "../../settings/table.ts";
 import { checkEnvironment } from "./environment.ts";
@@ -37,8 +39,8 @@ test("secret files: KEKs and the credentials of key services can be in files", (
   const variable = "STRONGROOM_OTHER_KEK";
   const environment = { [`${variable}_FILE`]: fileWith(`${"07".repeat(32)}\n`) };
   checkEnvironment(environment, [`env:${variable}`]);
-  expect(readKekVariable(variable, environment)).toEqual(Buffer.alloc(32, 7));
-  expect(takeVariable({ PIN_FILE: fileWith("1234\n") }, ["PIN"])).toBe("1234");
+  expect(readKekVariable(variable, environment, blockingFiles)).toEqual(Buffer.alloc(32, 7));
+  expect(takeVariable({ PIN_FILE: fileWith("1234\n") }, ["PIN"], blockingFiles)).toBe("1234");
 });
 
 test("secret files: a missing, empty or ambiguous secret is refused, and not quoted", () => {

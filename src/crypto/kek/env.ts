@@ -5,7 +5,9 @@
  * the same user can read. Alternatively, `NAME_FILE` specifies a file with the same text.
  * @module
  */
+
 import { StrongroomError } from "../../base/errors.ts";
+import type { BlockingFiles } from "../../base/ports.ts";
 import { readVariableFile } from "../../platform/process/variables.ts";
 import { kekBytes } from "./local.ts";
 
@@ -20,8 +22,12 @@ const base64 = /^[A-Za-z0-9+/_-]{43}=?$/;
  * @throws KEK_MISSING if the variable is unset or empty; KEK_SIZE if it is not 32 bytes; the
  *   errors of `readVariableFile`.
  */
-export function readKekVariable(name: string, environment: Environment): Buffer {
-  const text = readVariableFile(environment, name) ?? environment[name];
+export function readKekVariable(
+  name: string,
+  environment: Environment,
+  files: BlockingFiles,
+): Buffer {
+  const text = readVariableFile(environment, name, files) ?? environment[name];
   delete environment[name];
   if (text === undefined || text === "")
     throw new StrongroomError("KEK_MISSING", `the variable ${name} is not set`);

@@ -4,24 +4,25 @@
  * checks use the open descriptor, not the path. See docs/formats/kek-file.md.
  * @module
  */
+
 import { StrongroomError } from "../../base/errors.ts";
-import {
-  isPrivate,
-  readSecretFile,
-  type SecretFileStatus,
-} from "../../platform/disk/secret-file.ts";
+import type { ReadStatus, Volumes } from "../../base/ports.ts";
+import { isPrivate, judged } from "../../platform/disk/secret-file.ts";
 import { kekBytes } from "./local.ts";
+import { unavailableIfStalled } from "./secrets.ts";
 
 /** Allowed modes: read access for the owner or a trusted group, write access only for the owner. */
 const modes: readonly number[] = [0o600, 0o400, 0o640, 0o440];
 
 /**
  * @returns 32 bytes, which the caller must zero.
- * @throws KEK_MISSING, KEK_PERMISSIONS, KEK_SIZE; KEK_UNAVAILABLE after a disk error.
+ * @throws KEK_MISSING, KEK_PERMISSIONS, KEK_SIZE; KEK_UNAVAILABLE after a disk error, and if the
+ *   volume hangs.
  */
-export function readKekFile(path: string): Buffer {
+export async function readKekFile(volumes: Volumes, path: string): Promise<Buffer> {
   try {
-    const key = readSecretFile(path, kekBytes + 1, (status) => checkKeyFile(path, status));
+    const file = await volumes.read(path, { bytesMax: kekBytes + 1, isRegularOnly: true });
+    const key = judged(file, (status) => checkKeyFile(path, status));
     if (key.length === kekBytes) return key;
     key.fill(0);
     throw new StrongroomError("KEK_SIZE", `${path} changed while it was being read`);
@@ -30,7 +31,7 @@ export function readKekFile(path: string): Buffer {
   }
 }
 
-function checkKeyFile(path: string, status: SecretFileStatus): void {
+function checkKeyFile(path: string, status: ReadStatus): void {
   if (!status.regular)
     throw new StrongroomError("KEK_PERMISSIONS", `${path} is not a regular file`);
   if (!status.ownerTrusted)
@@ -46,7 +47,7 @@ function checkKeyFile(path: string, status: SecretFileStatus): void {
 }
 
 function asKekError(path: string, error: unknown): unknown {
-  if (error instanceof StrongroomError) return error;
+  if (error instanceof StrongroomError) return unavailableIfStalled(error);
   const code = String((error as NodeJS.ErrnoException | null)?.code ?? "");
   const options = { cause: error };
   if (code === "ENOENT" || code === "ENOTDIR")

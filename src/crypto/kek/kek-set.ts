@@ -5,8 +5,10 @@
  * it. An invalid spec, or a key file that others can read, prevents startup.
  * @module
  */
+
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Clock, Random } from "../../base/ports.ts";
+import { isStall } from "../../platform/volumes/volumes.ts";
 import { type KekHealth, probeKek } from "./health.ts";
 import { openKek as openProvider } from "./open.ts";
 import type { KekProvider } from "./provider.ts";
@@ -63,7 +65,7 @@ export class KekSet {
    * Applies the configuration, at startup and after each reload. Opens new KEKs, retries those that
    * could not be opened, and closes those that were removed. The next startup will therefore use
    * the same KEKs.
-   * @throws KEK_SPEC_INVALID, KEK_PERMISSIONS: nothing has changed.
+   * @throws KEK_SPEC_INVALID, KEK_PERMISSIONS, KEK_UNAVAILABLE: nothing has changed.
    */
   async configure(specs: readonly string[]): Promise<void> {
     const named = new Set(specs.map(absoluteSpec));
@@ -106,6 +108,8 @@ export class KekSet {
     } catch (error) {
       if (!(error instanceof StrongroomError) || isStrongroomError(error, ...refusedAlways))
         throw error;
+      // A reload must not close a working KEK in favor of one whose volume does not respond.
+      if (isStall(error) && this.named.size > 0 && !this.named.has(spec)) throw error;
       broken.push({ spec, provider: splitSpec(spec).scheme, error });
       return null;
     }

@@ -1,5 +1,6 @@
 // Goal: both local providers wrap in the same way. A key that is missing, readable by others, of
 // the wrong size or incorrectly named is refused with its own code.
+
 import { execFileSync } from "node:child_process";
 import {
   chmodSync,
@@ -14,6 +15,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test, vi } from "vitest";
 import { loadPrimitives } from "../../platform/crypto/primitives.ts";
+import { inlineVolumes } from "../../platform/testing/memory-volumes.ts";
 import { randomOf } from "../../platform/testing/random.ts";
 import { systemDeps } from "./deps.ts";
 import { LocalKek } from "./local.ts";
@@ -27,8 +29,11 @@ afterAll(() => rmSync(directory, { recursive: true }));
 const keys = { 1: Buffer.alloc(32, 0xa1), 2: Buffer.alloc(32, 0xb2) };
 const coded = (code: string) => expect.objectContaining({ code });
 
+/** A thread would not see the mocks of a test. */
+const volumes = inlineVolumes();
+
 function deps(environment: KekDeps["environment"] = {}): KekDeps {
-  return { ...systemDeps(), environment };
+  return { ...systemDeps(), environment, volumes };
 }
 
 function keyFile(name: string, bytes: Uint8Array | string, mode = 0o600): string {
@@ -85,7 +90,7 @@ test("kek file: after it is deleted, replaced or readable by others, it cannot w
   ] as const;
   for (const [code, spoil] of spoils) {
     spoil();
-    expect(() => kek.confirm?.()).toThrow(coded(code));
+    await expect(kek.confirm?.()).rejects.toThrow(coded(code));
     await expect(kek.wrap(keys[2], binding)).rejects.toThrow(coded(code));
     // Existing wrapped keys can still be opened, because the node must continue.
     expect(await kek.unwrap(wrapped, binding)).toEqual(keys[2]);
@@ -160,16 +165,20 @@ test("kek: a short DEK is not padded, and a closed KEK confirms nothing", async 
   const kek = await openKek("env:K", deps({ K: keys[1].toString("hex") }));
   await expect(kek.wrap(keys[2].subarray(1), Buffer.alloc(21))).rejects.toThrow("32 bytes");
   kek.close();
-  expect(() => kek.confirm?.()).toThrow("closed KEK");
+  await expect(kek.confirm?.()).rejects.toThrow("closed KEK");
 });
 
-test("credentials: an empty or exposed file, and a directory, are refused", () => {
-  expect(() => readSecretText(keyFile("token", "\n"))).toThrow("is empty");
-  expect(() => readSecretText(directory)).toThrow("not a regular file");
-  expect(() => readSecretText(keyFile("token", "t", 0o604))).toThrow("other users");
-  expect(readCertificates(keyFile("ca", "c", 0o644))).toBe("c");
+test("credentials: an empty or exposed file, and a directory, are refused", async () => {
+  await expect(readSecretText(volumes, keyFile("token", "\n"))).rejects.toThrow("is empty");
+  await expect(readSecretText(volumes, directory)).rejects.toThrow("not a regular file");
+  await expect(readSecretText(volumes, keyFile("token", "t", 0o604))).rejects.toThrow(
+    "other users",
+  );
+  expect(await readCertificates(volumes, keyFile("ca", "c", 0o644))).toBe("c");
   for (const mode of [0o664, 0o646])
-    expect(() => readCertificates(keyFile("ca", "c", mode))).toThrow("other users");
+    await expect(readCertificates(volumes, keyFile("ca", "c", mode))).rejects.toThrow(
+      "other users",
+    );
 });
 
 test("kek file and credentials: those of another user are refused", async () => {
@@ -178,5 +187,5 @@ test("kek file and credentials: those of another user are refused", async () => 
   if (process.geteuid?.() === 0) chownSync(path, 54_321, 0);
   using _user = vi.spyOn(process, "geteuid").mockReturnValue(54_322);
   await expect(openKek(`file:${path}`, deps())).rejects.toThrow("another user");
-  expect(() => readSecretText(path)).toThrow("another user");
+  await expect(readSecretText(volumes, path)).rejects.toThrow("another user");
 });

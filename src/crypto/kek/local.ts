@@ -24,7 +24,7 @@ const idBytes = 8;
 const unnamed = { provider: "local", reread: null } as const;
 
 /** Reads the key again from its source: 32 bytes, which the caller must zero. */
-type Reread = () => Buffer;
+type Reread = () => Promise<Buffer>;
 
 export class LocalKek implements KekProvider {
   readonly id: string;
@@ -63,7 +63,8 @@ export class LocalKek implements KekProvider {
     assert(this.#open, "use of a closed KEK");
     assert(dek.length === dekBytes, "a DEK has 32 bytes");
     // A new DEK must not depend on a key that only exists in this process.
-    this.confirm();
+    await this.confirm();
+    this.#requireStillOpen();
     const wrapped = Buffer.allocUnsafeSlow(wrapBytes);
     this.#random.public(nonceBytes, dek, binding).copy(wrapped);
     wrapped.set(dek, nonceBytes);
@@ -92,13 +93,19 @@ export class LocalKek implements KekProvider {
     return dek;
   }
 
-  confirm(): void {
+  async confirm(): Promise<void> {
     assert(this.#open, "use of a closed KEK");
     if (this.#reread === null) return;
-    const found = this.#reread();
+    const found = await this.#reread();
     const same = found.length === kekBytes && timingSafeEqual(found, this.#key);
     found.fill(0);
+    this.#requireStillOpen();
     if (!same) throw new StrongroomError("KEK_REPLACED", this.id);
+  }
+
+  /** The key may have been zeroed while its file was being read. */
+  #requireStillOpen(): void {
+    if (!this.#open) throw new StrongroomError("KEK_UNAVAILABLE", `${this.id} has been closed`);
   }
 
   close(): void {

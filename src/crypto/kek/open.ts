@@ -3,12 +3,14 @@
  * KEK may suffice. The code for each kind of KMS is only loaded if it is needed.
  * @module
  */
+
 import { StrongroomError } from "../../base/errors.ts";
 import { type KekDeps, systemDeps } from "./deps.ts";
 import { readKekVariable } from "./env.ts";
 import { readKekFile } from "./file.ts";
 import { LocalKek } from "./local.ts";
 import type { KekProvider } from "./provider.ts";
+import { withKekFiles } from "./secrets.ts";
 import { kekForms, splitSpec } from "./spec.ts";
 
 export type { KekDeps } from "./deps.ts";
@@ -34,19 +36,23 @@ export async function openKek(spec: string, deps: KekDeps = systemDeps()): Promi
   const { scheme, rest } = splitSpec(spec);
   const remote = Object.hasOwn(remotes, scheme) ? remotes[scheme] : undefined;
   if (remote !== undefined) return (await remote())(rest, scheme, deps);
-  const key = readKey(scheme, rest, deps);
+  const key = await readKey(scheme, rest, deps);
   try {
-    const reread = scheme === "file" ? () => readKekFile(rest) : null;
+    const reread = scheme === "file" ? () => readKekFile(deps.volumes, rest) : null;
     return new LocalKek(key, deps.primitives, deps.random, { provider: scheme, reread });
   } finally {
     key.fill(0);
   }
 }
 
-function readKey(scheme: string, rest: string, deps: KekDeps): Buffer {
-  if (scheme === "file" && rest !== "" && !rest.includes("\0")) return readKekFile(rest);
+async function readKey(
+  scheme: string,
+  rest: string,
+  { environment, volumes }: KekDeps,
+): Promise<Buffer> {
+  if (scheme === "file" && rest !== "" && !rest.includes("\0")) return readKekFile(volumes, rest);
   if (scheme === "env" && /^[A-Za-z_][A-Za-z0-9_]*$/.test(rest))
-    return readKekVariable(rest, deps.environment);
+    return withKekFiles(volumes, (files) => readKekVariable(rest, environment, files));
   // Do not echo the spec, because the user may have entered a key instead of its name.
   throw new StrongroomError("KEK_SPEC_INVALID", `must be one of ${kekForms}`);
 }

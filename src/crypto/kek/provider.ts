@@ -43,7 +43,7 @@ export interface KekProvider {
    * deleted or replaced while the key is in memory. Absent if the source cannot be checked.
    * @throws KEK_MISSING, KEK_REPLACED, KEK_PERMISSIONS, KEK_SIZE, KEK_UNAVAILABLE.
    */
-  confirm?(): void;
+  confirm?(): Promise<void>;
   /** Absent or null if the KEK has no credential that expires unless it is renewed. */
   readonly renewal?: Renewal | null;
   /** Zeroes the key in memory. Idempotent. `wrap` and `unwrap` must not be called afterwards. */

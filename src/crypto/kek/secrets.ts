@@ -3,12 +3,12 @@
  * them. Credentials are never part of a KEK's name, because all users can see command lines.
  * @module
  */
-import { StrongroomError } from "../../base/errors.ts";
-import {
-  isPrivate,
-  readSecretFile,
-  type SecretFileStatus,
-} from "../../platform/disk/secret-file.ts";
+
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { BlockingFiles, ReadStatus, Volumes } from "../../base/ports.ts";
+import { isPrivate, judged } from "../../platform/disk/secret-file.ts";
+import { type Environment, takeVariable } from "../../platform/process/variables.ts";
+import { withFetchedFiles } from "../../platform/volumes/prefetch.ts";
 
 const secretBytesMax = 64 * 1024;
 /** A bundle of all public authorities has about 200 KiB. */
@@ -25,18 +25,44 @@ interface SecretRules {
   readonly bytesMax?: number;
 }
 
+/** A volume that hangs says nothing about its files, so it must not look like a revocation. */
+export function unavailableIfStalled(error: unknown): unknown {
+  if (!isStrongroomError(error, "VOLUME_STALLED")) return error;
+  return new StrongroomError("KEK_UNAVAILABLE", error.detail, { cause: error });
+}
+
+/** `withFetchedFiles` for a KEK. @throws KEK_UNAVAILABLE, and the errors of `parse`. */
+export function withKekFiles<T>(volumes: Volumes, parse: (files: BlockingFiles) => T): Promise<T> {
+  return withFetchedFiles(volumes, parse).catch((error) => {
+    throw unavailableIfStalled(error);
+  });
+}
+
+/** See `takeVariable`. @throws also KEK_UNAVAILABLE. */
+export function takeSecret(
+  { environment, volumes }: { readonly environment: Environment; readonly volumes: Volumes },
+  name: string,
+): Promise<string | null> {
+  return withKekFiles(volumes, (files) => takeVariable(environment, [name], files));
+}
+
 /**
  * Returns the contents of a credential file without surrounding whitespace.
  * @throws KEK_CREDENTIALS if the file is missing or empty, or if other users can read or replace
- *   it.
+ *   it; KEK_UNAVAILABLE.
  */
-export function readSecretText(path: string, rules: SecretRules = { shared: false }): string {
+export async function readSecretText(
+  volumes: Volumes,
+  path: string,
+  rules: SecretRules = { shared: false },
+): Promise<string> {
   const { bytesMax = secretBytesMax } = rules;
   let bytes: Buffer;
   try {
-    bytes = readSecretFile(path, bytesMax, (status) => checkSecretFile(path, status, rules));
+    const file = await volumes.read(path, { bytesMax, isRegularOnly: true });
+    bytes = judged(file, (status) => checkSecretFile(path, status, rules));
   } catch (error) {
-    if (error instanceof StrongroomError) throw error;
+    if (error instanceof StrongroomError) throw unavailableIfStalled(error);
     const code = String((error as NodeJS.ErrnoException | null)?.code ?? "unreadable");
     throw new StrongroomError("KEK_CREDENTIALS", `${path}: ${code}`, { cause: error });
   }
@@ -50,11 +76,11 @@ export function readSecretText(path: string, rules: SecretRules = { shared: fals
  * Returns the contents of a PEM file with certificates.
  * @throws KEK_CREDENTIALS if the file is missing or empty, or if other users can replace it.
  */
-export function readCertificates(path: string): string {
-  return readSecretText(path, { shared: true, bytesMax: bundleBytesMax });
+export function readCertificates(volumes: Volumes, path: string): Promise<string> {
+  return readSecretText(volumes, path, { shared: true, bytesMax: bundleBytesMax });
 }
 
-function checkSecretFile(path: string, status: SecretFileStatus, rules: SecretRules): void {
+function checkSecretFile(path: string, status: ReadStatus, rules: SecretRules): void {
   const refuse = (why: string): never => {
     throw new StrongroomError("KEK_CREDENTIALS", `${path} ${why}`);
   };

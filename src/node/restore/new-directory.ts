@@ -5,12 +5,12 @@
  * as well as one left by a killed restore.
  * @module
  */
+
 import { dirname, isAbsolute, join, resolve } from "node:path";
-import { answerMsMax } from "../../backup/write/start.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
 import { whereUsable } from "../../platform/disk/path-errors.ts";
-import { locateDirectory } from "../../platform/objects/directory.ts";
+import { placeOf, systemVolumes } from "../../platform/volumes/volumes.ts";
 import { folders, isStandby, markUsed, ofVolumes } from "../../replica/api/data-directory.ts";
 import { type DirectoryLock, lockDirectory } from "../directory-lock.ts";
 
@@ -62,7 +62,7 @@ export function requireOutsideDatabases(disk: Disk, path: string, backup: string
  * @throws RESTORE_TARGET_UNSAFE, and the errors of `whereUsable`.
  */
 export async function requireSafeTarget(disk: Disk, path: string, url: string): Promise<void> {
-  const backup = isAbsolute(url) ? (await locateDirectory(url, answerMsMax)).path : null;
+  const backup = isAbsolute(url) ? (await placeOf(systemVolumes, url)).path : null;
   whereUsable(path, () => requireOutsideDatabases(disk, path, backup));
 }
 

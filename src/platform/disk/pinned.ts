@@ -12,7 +12,6 @@
  * @module
  */
 import * as fs from "node:fs";
-import { promisify } from "node:util";
 import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
 
@@ -20,8 +19,6 @@ import { StrongroomError } from "../../base/errors.ts";
 const pathOnly = 0o10000000;
 const { O_DIRECTORY, O_NOFOLLOW } = fs.constants;
 const descriptors = "/proc/self/fd";
-
-const open = promisify(fs.open);
 
 function hasDescriptors(): boolean {
   return process.platform === "linux" && fs.existsSync(descriptors);
@@ -53,12 +50,6 @@ export abstract class Pinned implements Disposable {
     return new ByName(real, path, fs.lstatSync(real)).asFolder();
   }
 
-  static async root(path: string): Promise<Pinned> {
-    if (hasDescriptors()) return new ByDescriptor(await open(path, pathOnly | O_DIRECTORY), path);
-    const real = await fs.promises.realpath(path);
-    return new ByName(real, path, await fs.promises.lstat(real)).asFolder();
-  }
-
   /** The path of an entry of this directory, for calls that do not follow a link at the end. */
   pathOf(entry: string): string {
     assert(entry !== "" && entry !== ".." && !entry.includes("/"), "one component of a path");
@@ -67,12 +58,10 @@ export abstract class Pinned implements Disposable {
 
   /** Pins an entry of any type. For a link, the link itself is pinned. */
   abstract entrySync(entry: string): Pinned;
-  abstract entry(entry: string): Promise<Pinned>;
   /** Pins a subdirectory. @throws ENOTDIR for anything else, including a link to a directory. */
-  abstract folder(entry: string): Promise<Pinned>;
+  abstract folderSync(entry: string): Pinned;
   abstract statusSync(): fs.Stats;
-  abstract status(): Promise<fs.Stats>;
-  /** The inode's path, without links. Does not block on the file system. */
+  /** The inode's path, without links. */
   abstract realPath(): string;
   abstract [Symbol.dispose](): void;
 }
@@ -86,26 +75,17 @@ class ByDescriptor extends Pinned {
   }
 
   entrySync(entry: string): Pinned {
-    const name = `${this.name}/${entry}`;
-    try {
-      return new ByDescriptor(fs.openSync(this.pathOf(entry), pathOnly | O_NOFOLLOW), name);
-    } catch (error) {
-      throw Object.assign(error as Error, { path: name });
-    }
-  }
-
-  entry(entry: string): Promise<Pinned> {
     return this.#pin(entry, 0);
   }
 
-  folder(entry: string): Promise<Pinned> {
+  folderSync(entry: string): Pinned {
     return this.#pin(entry, O_DIRECTORY);
   }
 
-  async #pin(entry: string, flags: number): Promise<Pinned> {
+  #pin(entry: string, flags: number): Pinned {
     const name = `${this.name}/${entry}`;
     try {
-      return new ByDescriptor(await open(this.pathOf(entry), pathOnly | O_NOFOLLOW | flags), name);
+      return new ByDescriptor(fs.openSync(this.pathOf(entry), pathOnly | O_NOFOLLOW | flags), name);
     } catch (error) {
       throw Object.assign(error as Error, { path: name });
     }
@@ -113,10 +93,6 @@ class ByDescriptor extends Pinned {
 
   statusSync(): fs.Stats {
     return fs.fstatSync(this.#fd);
-  }
-
-  status(): Promise<fs.Stats> {
-    return promisify(fs.fstat)(this.#fd);
   }
 
   realPath(): string {
@@ -147,25 +123,16 @@ class ByName extends Pinned {
     throw Object.assign(new Error(`ENOTDIR: not a directory, open '${this.name}'`), details);
   }
 
-  entrySync(entry: string): Pinned {
+  entrySync(entry: string): ByName {
     const path = this.pathOf(entry);
     return new ByName(path, `${this.name}/${entry}`, fs.lstatSync(path));
   }
 
-  async entry(entry: string): Promise<ByName> {
-    const path = this.pathOf(entry);
-    return new ByName(path, `${this.name}/${entry}`, await fs.promises.lstat(path));
-  }
-
-  async folder(entry: string): Promise<Pinned> {
-    return (await this.entry(entry)).asFolder();
+  folderSync(entry: string): Pinned {
+    return this.entrySync(entry).asFolder();
   }
 
   statusSync(): fs.Stats {
-    return this.#status;
-  }
-
-  async status(): Promise<fs.Stats> {
     return this.#status;
   }
 

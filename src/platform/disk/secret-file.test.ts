@@ -1,12 +1,15 @@
 // Goal: a secret is read only from a file that no other user could read or write.
 // Method: every combination of owner and group that Kubernetes, systemd and users create.
+
 import { chmodSync, chownSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { isPrivate, readSecretFile, type SecretFileStatus } from "./secret-file.ts";
+import type { ReadStatus } from "../../base/ports.ts";
+import { readFile } from "../volumes/file-calls.ts";
+import { isPrivate } from "./secret-file.ts";
 
-const status = (mode: number, groupTrusted: boolean): SecretFileStatus => {
+const status = (mode: number, groupTrusted: boolean): ReadStatus => {
   return { regular: true, mode, ownerTrusted: true, groupTrusted, bytes: 1 };
 };
 
@@ -25,13 +28,7 @@ test("secret files: the group is trusted if root owns the file, or the process i
 }, () => {
   const directory = mkdtempSync(join(tmpdir(), "strongroom-secret-"));
   const path = join(directory, "key");
-  const trusted = (): boolean => {
-    let found = false;
-    readSecretFile(path, 8, ({ groupTrusted }) => {
-      found = groupTrusted;
-    });
-    return found;
-  };
+  const trusted = (): boolean => readFile(path).status.groupTrusted;
   try {
     writeFileSync(path, "x");
     chmodSync(path, 0o440);

@@ -13,6 +13,7 @@ import { unescape as decodePercents } from "node:querystring";
 import type { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
 import type { Environment } from "../process/variables.ts";
+import { isStall } from "../volumes/volumes.ts";
 import { defaultAuthorities } from "./authorities.ts";
 import { usedCertificates } from "./expiry.ts";
 import { ProxyError, proxyFor } from "./proxy.ts";
@@ -39,13 +40,17 @@ export interface AgentOptions extends ClientTls {
   /** The name that the certificate must contain. Default: the host of the URL. */
   readonly servername?: string;
   /** Supplies `ca` for each new connection, so that its file can be replaced. */
-  readonly readCa?: () => string;
+  readonly readCa?: () => Promise<string>;
 }
 
 type Connected = (error: Error | null, socket: Duplex) => void;
 
 /** @param target - `HOST:PORT`. */
-function requestTunnel(proxy: URL, target: string, ca: ClientTls["ca"]): ClientRequest {
+function requestTunnel(
+  proxy: URL,
+  target: string,
+  authorities: (string | Buffer)[],
+): ClientRequest {
   const headers: Record<string, string> = { host: target };
   if (proxy.username !== "" || proxy.password !== "") {
     const login = decodePercents(`${proxy.username}:${proxy.password}`);
@@ -55,7 +60,6 @@ function requestTunnel(proxy: URL, target: string, ca: ClientTls["ca"]): ClientR
   if (proxy.protocol === "http:") return requestHttp(proxy.origin, options);
   // Without a server name, Node would expect the name in the Host header.
   const servername = /^[\d.]+$|:/.test(proxy.hostname) ? "" : proxy.hostname;
-  const authorities = [...defaultAuthorities(), ...(ca === undefined ? [] : [ca])];
   return requestHttps(proxy.origin, { ...options, servername, ...clientOptions({}, authorities) });
 }
 
@@ -76,6 +80,7 @@ class TunnelAgent extends HttpsAgent {
   readonly #given: AgentOptions;
   readonly #opening = new Set<ClientRequest>();
   readonly #openedMs = new WeakMap<Duplex, number>();
+  #destructions = 0;
 
   constructor(given: AgentOptions) {
     const { servername } = given;
@@ -86,22 +91,24 @@ class TunnelAgent extends HttpsAgent {
 
   override createConnection(options: RequestOptions, connected?: Connected) {
     const done = connected as (error: Error | null, socket?: Duplex | null) => void;
-    try {
-      const ca = this.#given.readCa?.() ?? this.#given.ca;
-      // Created on first use, so that a client without TLS does not load any certificates.
-      const secure = { ...options, ...clientOptions(this.#given, ca) };
-      const host = options.host ?? "localhost";
-      const target = `${isIPv6(host) ? `[${host}]` : host}:${options.port}`;
-      const proxy = proxyFor(new URL(`https://${target}`), this.#given.environment);
-      if (proxy === null) return this.#connect(target, secure);
-      this.#openTunnel(proxy, target, ca)
-        .then(deferHandshake)
-        .then((socket) => this.#connect(target, { ...secure, socket } as RequestOptions))
-        .then((socket) => done(null, socket), done);
-    } catch (error) {
-      done(error as Error);
-    }
+    this.#open(options).then((socket) => done(null, socket), done);
     return undefined;
+  }
+
+  async #open(options: RequestOptions): Promise<Duplex> {
+    const destructions = this.#destructions;
+    const host = options.host ?? "localhost";
+    const target = `${isIPv6(host) ? `[${host}]` : host}:${options.port}`;
+    const proxy = proxyFor(new URL(`https://${target}`), this.#given.environment);
+    const ca = (await this.#given.readCa?.()) ?? this.#given.ca;
+    const needsDefaults = ca === undefined || proxy?.protocol === "https:";
+    const defaults = needsDefaults ? await defaultAuthorities() : [];
+    if (destructions !== this.#destructions) throw new Error("the agent has been destroyed");
+    // Created on first use, so that a client without TLS does not load any certificates.
+    const secure = { ...options, ...clientOptions(this.#given, ca ?? defaults) };
+    if (proxy === null) return this.#connect(target, secure);
+    const tunnel = await this.#openTunnel(proxy, target, ca ? [...defaults, ca] : defaults);
+    return this.#connect(target, { ...secure, socket: deferHandshake(tunnel) } as RequestOptions);
   }
 
   #connect(target: string, options: RequestOptions): Duplex {
@@ -118,13 +125,14 @@ class TunnelAgent extends HttpsAgent {
   }
 
   override destroy(): void {
+    this.#destructions++;
     for (const request of this.#opening) request.destroy();
     super.destroy();
   }
 
   /** @throws ProxyError. */
-  #openTunnel(proxy: URL, target: string, ca: ClientTls["ca"]): Promise<Duplex> {
-    const request = requestTunnel(proxy, target, ca);
+  #openTunnel(proxy: URL, target: string, authorities: (string | Buffer)[]): Promise<Duplex> {
+    const request = requestTunnel(proxy, target, authorities);
     this.#opening.add(request);
     return new Promise<Duplex>((resolve, reject) => {
       const fail = (reason: string): void => {
@@ -146,16 +154,23 @@ class TunnelAgent extends HttpsAgent {
 }
 
 /**
- * The options for the authorities in a file, or for the default ones if the path is null.
- * @throws the errors of `read`, which is called at once so that a wrong path is reported early.
+ * The options for the authorities in a file, which is read again for each connection. While its
+ * volume hangs, the last contents stay in use.
  */
-export function authoritiesAt(
-  path: string | null,
-  read: (path: string) => string,
+export function followingAuthorities(
+  first: string,
+  read: () => Promise<string>,
 ): Pick<AgentOptions, "readCa"> {
-  if (path === null) return {};
-  read(path);
-  return { readCa: () => read(path) };
+  let last = first;
+  const readCa = async (): Promise<string> => {
+    try {
+      last = await read();
+    } catch (error) {
+      if (!isStall(error)) throw error;
+    }
+    return last;
+  };
+  return { readCa };
 }
 
 /** An agent for `https:` URLs. Its requests may fail with ProxyError. Call `destroy` at the end. */

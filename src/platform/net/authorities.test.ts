@@ -2,6 +2,7 @@
 // records when the server's certificate expires.
 // @module-tag openssl
 // @module-tag slow
+
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createServer, get } from "node:https";
@@ -9,8 +10,9 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { StrongroomError } from "../../base/errors.ts";
 import { makeExpiringCertificate } from "../testing/certificate.ts";
-import { authoritiesAt, httpsAgent } from "./agents.ts";
+import { followingAuthorities, httpsAgent } from "./agents.ts";
 import { usedCertificates } from "./expiry.ts";
 
 test.each(["a service's own file", "NODE_EXTRA_CA_CERTS", "SSL_CERT_FILE"])(
@@ -20,9 +22,8 @@ test.each(["a service's own file", "NODE_EXTRA_CA_CERTS", "SSL_CERT_FILE"])(
     const first = makeExpiringCertificate(folder, 10);
     const isVariable = !source.includes(" ");
     if (isVariable) vi.stubEnv(source, first.caFile);
-    const own = authoritiesAt(isVariable ? null : first.caFile, (path) =>
-      readFileSync(path, "utf8"),
-    );
+    const read = async () => readFileSync(first.caFile, "utf8");
+    const own = isVariable ? {} : followingAuthorities("", read);
     const agent = httpsAgent({ environment: {}, ...own });
     const server = createServer(first, (_, reply) => reply.setHeader("connection", "close").end());
     onTestFinished(() => {
@@ -46,3 +47,13 @@ test.each(["a service's own file", "NODE_EXTRA_CA_CERTS", "SSL_CERT_FILE"])(
     expect(await daysLeft()).toBe(400);
   },
 );
+
+test("authorities: the last ones outlast a hang, but not their deletion", async () => {
+  const read = vi.fn(async () => "second");
+  const { readCa } = followingAuthorities("first", read);
+  expect(await readCa?.()).toBe("second");
+  read.mockRejectedValue(new StrongroomError("VOLUME_STALLED"));
+  expect(await readCa?.()).toBe("second");
+  read.mockRejectedValue(new Error("ENOENT"));
+  await expect(readCa?.()).rejects.toThrow("ENOENT");
+});

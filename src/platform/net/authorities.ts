@@ -4,9 +4,10 @@
  * per process, so this module applies later changes to their files.
  * @module
  */
-import { readdirSync, readFileSync, statSync } from "node:fs";
-import { join } from "node:path";
+
 import { getCACertificates, rootCertificates } from "node:tls";
+import { type AuthorityFiles, readAuthorities } from "../volumes/authority-calls.ts";
+import { isStall, systemVolumes } from "../volumes/volumes.ts";
 
 /** Where Debian, Red Hat, SUSE and Alpine keep the system's store. */
 const systemBundles = [
@@ -24,49 +25,49 @@ export function certificatesIn(pem: string): string[] {
 /** Makes PEM texts comparable. */
 export const unwrapped = (pem: string): string => pem.replace(/\s/g, "");
 
-/** As in OpenSSL, an unreadable file adds no authority. A connection that needs it says so. */
-function ifReadable<T>(read: () => T[]): T[] {
-  try {
-    return read();
-  } catch {
-    return [];
-  }
-}
-
-function authorityFiles(): string[] {
+function authorityPaths(): [files: string[], folders: string[]] {
   const { NODE_EXTRA_CA_CERTS: extra, SSL_CERT_FILE: file, SSL_CERT_DIR: folders } = process.env;
-  const filesIn = (folder: string) => readdirSync(folder).map((name) => join(folder, name));
-  return [
-    ...(extra ? [extra] : []),
-    ...(file === undefined ? systemBundles : [file]),
-    ...(folders?.split(":") ?? []).flatMap((folder) => ifReadable(() => filesIn(folder))),
-  ];
-}
-
-function versionOf(path: string): number[] {
-  const { ino, size, ctimeMs } = statSync(path);
-  return [ino, size, ctimeMs];
+  const files = [...(extra ? [extra] : []), ...(file === undefined ? systemBundles : [file])];
+  return [files, folders?.split(":") ?? []];
 }
 
 /** The authorities that Node knows, and that do not depend on the files. */
-function fixedAuthorities(inFiles: readonly string[]): string[] {
+function fixedAuthorities(inFiles: readonly string[], ofSystem: readonly string[]): string[] {
   const changing = new Set([...inFiles, ...getCACertificates("extra")].map(unwrapped));
   for (const builtIn of rootCertificates) changing.delete(unwrapped(builtIn));
-  const all = [...getCACertificates("default"), ...getCACertificates("system")];
+  const all = [...getCACertificates("default"), ...ofSystem];
   return all.filter((one) => !changing.has(unwrapped(one)));
 }
 
 let last: { version: string; fixed: string[]; all: string[] } | null = null;
 
-/** Returns the same array until one of the files changes. */
-export function defaultAuthorities(): string[] {
-  const files = authorityFiles();
-  const version = files.map((path) => ifReadable(() => versionOf(path))).join();
-  if (last?.version === version) return last.all;
-  const read = (path: string) => ifReadable(() => certificatesIn(readFileSync(path, "latin1")));
-  const inFiles = files.flatMap(read);
-  const fixed = last?.fixed ?? fixedAuthorities(inFiles);
-  const distinct = new Map([...fixed, ...inFiles].map((one) => [unwrapped(one), one]));
-  last = { version, fixed, all: [...distinct.values()] };
-  return last.all;
+/** @param found - Null if the files have not changed. */
+function authoritiesOf(found: AuthorityFiles | null): string[] {
+  if (found !== null && found.version !== last?.version) {
+    const inFiles = found.texts.flatMap(certificatesIn);
+    const fixed = last?.fixed ?? fixedAuthorities(inFiles, found.ofSystem);
+    const distinct = new Map([...fixed, ...inFiles].map((one) => [unwrapped(one), one]));
+    last = { version: found.version, fixed, all: [...distinct.values()] };
+  }
+  return last?.all ?? [];
+}
+
+/**
+ * Returns the same array until one of the files changes, and while their volume hangs.
+ * @throws VOLUME_STALLED if they have never been read.
+ */
+export async function defaultAuthorities(): Promise<string[]> {
+  const rules = { subject: "the system's certificate authorities" };
+  try {
+    const args = [...authorityPaths(), last?.version ?? null] as const;
+    return authoritiesOf(await systemVolumes.threads.run(rules, "readAuthorities", ...args));
+  } catch (error) {
+    if (last === null || !isStall(error)) throw error;
+    return last.all;
+  }
+}
+
+/** For commands that do not run a node. */
+export function defaultAuthoritiesBlocking(): string[] {
+  return authoritiesOf(readAuthorities(...authorityPaths(), last?.version ?? null));
 }

@@ -4,8 +4,9 @@
  * file. See the AWS SDKs and Tools Reference Guide, "Shared config and credentials files".
  * @module
  */
-import { readFileSync } from "node:fs";
+
 import { join } from "node:path";
+import type { BlockingFiles } from "../../base/ports.ts";
 import { type Environment, readVariable } from "../process/variables.ts";
 
 /** Each field is null if it is not set. */
@@ -42,20 +43,27 @@ function parseConfig(text: string): Map<string, string> {
 }
 
 /** As in the AWS tools, a file that cannot be read is treated as empty. */
-function readConfig(path: string): Map<string, string> {
+function readConfig(path: string, files: BlockingFiles): Map<string, string> {
   try {
-    return parseConfig(readFileSync(path, "utf8"));
+    return parseConfig(files.read(path).bytes.toString("utf8"));
   } catch {
     return new Map();
   }
 }
 
 /** @param profile - Overrides AWS_PROFILE. */
-export function awsSettings(environment: Environment, profile: string | null = null): AwsSettings {
+export function awsSettings(
+  environment: Environment,
+  files: BlockingFiles,
+  profile: string | null = null,
+): AwsSettings {
   const variable = (...names: string[]) => readVariable(environment, names);
   const inHome = (path: string | null) =>
     path?.startsWith("~/") ? join(variable("HOME") ?? "/", path.slice(2)) : path;
-  const config = readConfig(inHome(variable("AWS_CONFIG_FILE") ?? "~/.aws/config") as string);
+  const config = readConfig(
+    inHome(variable("AWS_CONFIG_FILE") ?? "~/.aws/config") as string,
+    files,
+  );
   const section = `profile ${profile ?? variable("AWS_PROFILE") ?? "default"}`;
   const setting = (name: string) => config.get(`${section}/${name}`) ?? null;
   const ignoresEndpoints =

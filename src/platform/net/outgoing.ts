@@ -3,8 +3,10 @@
  * sender cannot exhaust memory. A connection that is idle for too long fails.
  * @module
  */
+
 import { connect as connectTcp, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
+import { defaultAuthorities } from "./authorities.ts";
 import { clientOptions, pinnedTo } from "./trust.ts";
 
 /** PEM files. By default, the system's authorities are trusted, with no client certificate. */
@@ -74,17 +76,19 @@ class OutgoingSocket implements Outgoing {
   }
 }
 
-function socketTo({ host, port, tls, pinned, path }: ServerAddress): Socket {
+function socketTo({ host, port, tls, pinned, path }: ServerAddress, authorities: string[]): Socket {
   if (tls === null) return connectTcp(path === undefined ? { host, port } : { path });
   if (pinned !== undefined) return connectTls({ host, port, ...tls, ...pinnedTo(pinned) });
   const name = isIP(host) === 0 ? { servername: host } : {};
-  return connectTls({ host, port, ...clientOptions(tls), ...name });
+  return connectTls({ host, port, ...clientOptions(tls, tls.ca ?? authorities), ...name });
 }
 
 /** @throws Node's errors; `code` is ETIMEDOUT if the other side does not answer in time. */
-export function connectOutgoing(place: OutgoingPlace): Promise<Outgoing> {
+export async function connectOutgoing(place: OutgoingPlace): Promise<Outgoing> {
+  const usesDefaults = place.tls !== null && (place.tls.ca ?? place.pinned) === undefined;
+  const authorities = usesDefaults ? await defaultAuthorities() : [];
   return new Promise((resolve, reject) => {
-    const socket = socketTo(place);
+    const socket = socketTo(place, authorities);
     socket.setNoDelay(true);
     socket.setKeepAlive(true, openMsMax);
     socket.setTimeout(place.idleMsMax || openMsMax, () =>

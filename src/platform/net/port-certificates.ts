@@ -4,11 +4,13 @@
  * certificates are revoked, so no port, session or open connection may go on trusting it.
  * @module
  */
+
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { createSecureContext } from "node:tls";
 import { StrongroomError } from "../../base/errors.ts";
+import type { Volumes } from "../../base/ports.ts";
+import { isStall, systemVolumes } from "../volumes/volumes.ts";
 import { parseCertificates, usedCertificates } from "./expiry.ts";
 import {
   type ClientCheck,
@@ -43,8 +45,9 @@ export interface TlsPort {
 interface Options {
   /** With `none`, the authorities are not used. Default: `required`. */
   readonly clients?: ClientCheck | "none";
-  /** The code of all errors. Default: SERVER_TLS_INVALID. */
+  /** The code of all errors but VOLUME_STALLED. Default: SERVER_TLS_INVALID. */
   readonly code?: "ADMIN_TLS_INVALID";
+  readonly volumes?: Volumes;
 }
 
 const kinds = ["cert", "key", "ca"] as const;
@@ -88,7 +91,7 @@ export class PortCertificates {
   private readonly ports = new Map<TlsPort, string>();
   private readonly listeners: ((certificate: string) => void)[] = [];
   private authorities: readonly X509Certificate[] = [];
-  /** The absolute paths that `replace` has left behind, and that a configuration may still have. */
+  /** The absolute paths that CONFIG SET has left behind, which a configuration may still have. */
   private readonly replaced = { cert: new Set(), key: new Set(), ca: new Set() };
 
   constructor(paths: CertificatePaths, options: Options = {}) {
@@ -108,10 +111,10 @@ export class PortCertificates {
   /**
    * Reads the files for a port that is about to listen.
    * @returns a function to call when the port closes.
-   * @throws SERVER_TLS_INVALID.
+   * @throws SERVER_TLS_INVALID, VOLUME_STALLED.
    */
-  attach(name: string, port: TlsPort): () => void {
-    this.prepare(this.paths, new Map(this.ports).set(port, name))();
+  async attach(name: string, port: TlsPort): Promise<() => void> {
+    (await this.prepare(() => this.paths, [[port, name]]))();
     this.ports.set(port, name);
     const timer = setInterval(() => port.renewTicketKeys(), keyAgeMsMax).unref();
     return () => {
@@ -120,38 +123,66 @@ export class PortCertificates {
     };
   }
 
-  /** Switches to these files, as CONFIG SET does. @throws SERVER_TLS_INVALID. */
-  replace(paths: CertificatePaths): void {
-    const before = this.paths;
-    this.prepare(paths)();
-    for (const kind of kinds)
-      this.replaced[kind].add(resolve(before[kind] ?? "")).delete(resolve(paths[kind] ?? ""));
+  /**
+   * Reads the files for CONFIG SET. The others keep their paths. An empty `ca` is removed.
+   * @returns a function that switches to them. Call it at once, or not at all.
+   * @throws SERVER_TLS_INVALID, VOLUME_STALLED.
+   */
+  async prepareReplace(changed: Partial<CertificatePaths>): Promise<() => void> {
+    const commit = await this.prepare(() => {
+      const paths = { ...this.paths, ...changed };
+      return { ...paths, ca: paths.ca || undefined };
+    });
+    return () => {
+      const before = this.paths;
+      commit();
+      for (const kind of kinds)
+        this.replaced[kind]
+          .add(resolve(before[kind] ?? ""))
+          .delete(resolve(this.paths[kind] ?? ""));
+    };
   }
 
   /**
-   * Reads the configured files, but does not return to one that `replace` has left behind.
+   * Reads the configured files, but does not return to one that CONFIG SET has left behind.
    * @returns a function that applies them, and lists the kinds of file that it has not changed.
-   * @throws SERVER_TLS_INVALID.
+   * @throws SERVER_TLS_INVALID, VOLUME_STALLED.
    */
-  prepareReload(configured = this.paths): () => string[] {
-    const stale = kinds.filter((kind) => this.replaced[kind].has(resolve(configured[kind] ?? "")));
-    const kept = Object.fromEntries(stale.map((kind) => [kind, this.paths[kind]]));
-    const commit = this.prepare({ ...configured, ...kept });
+  async prepareReload(configured = this.paths): Promise<() => Promise<string[]>> {
+    const isStale = (kind: (typeof kinds)[number]): boolean =>
+      this.replaced[kind].has(resolve(configured[kind] ?? ""));
+    const commit = await this.prepare(() => {
+      const kept = kinds.filter(isStale).map((kind) => [kind, this.paths[kind]]);
+      return { ...configured, ...Object.fromEntries(kept) };
+    });
     const before = this.paths;
-    return () => {
-      // A `replace` in the meantime has read newer files.
-      if (this.paths !== before) return this.prepareReload(configured)();
+    return async () => {
+      // A CONFIG SET in the meantime has read newer files.
+      if (this.paths !== before) return (await this.prepareReload(configured))();
+      const stale = kinds.filter(isStale);
       commit();
       for (const kind of kinds) if (!stale.includes(kind)) this.replaced[kind].clear();
       return stale;
     };
   }
 
-  private prepare(paths: CertificatePaths, ports = this.ports): () => void {
+  /** @param choose - Is called again if other files take effect while these are being read. */
+  private async prepare(
+    choose: () => CertificatePaths,
+    added: readonly [TlsPort, string][] = [],
+  ): Promise<() => void> {
+    const before = this.paths;
+    const paths = choose();
     let key: Buffer | undefined;
     try {
-      key = readFileSync(paths.key);
-      const tls = { key, cert: readFileSync(paths.cert), ...this.readAuthorities(paths) };
+      key = await this.read(paths.key);
+      const tls = {
+        key,
+        cert: await this.read(paths.cert),
+        ...(await this.readAuthorities(paths)),
+      };
+      if (this.paths !== before) return this.prepare(choose, added);
+      const ports = new Map([...this.ports, ...added]);
       checkFiles(tls);
       const authorities = tls.ca === undefined ? [] : parseCertificates(tls.ca);
       // The file may also contain the private key.
@@ -166,6 +197,7 @@ export class PortCertificates {
         this.trust(authorities);
       };
     } catch (cause) {
+      if (isStall(cause)) throw cause;
       const code = this.options.code ?? "SERVER_TLS_INVALID";
       throw new StrongroomError(code, (cause as Error).message, { cause });
     } finally {
@@ -173,9 +205,15 @@ export class PortCertificates {
     }
   }
 
-  private readAuthorities({ ca }: CertificatePaths): Pick<ServerTls, "ca" | "clients"> {
+  private async read(path: string): Promise<Buffer> {
+    return (await (this.options.volumes ?? systemVolumes).read(path)).bytes;
+  }
+
+  private async readAuthorities({
+    ca,
+  }: CertificatePaths): Promise<Pick<ServerTls, "ca" | "clients">> {
     const { clients = "required" } = this.options;
-    if (ca !== undefined && clients !== "none") return { ca: readFileSync(ca), clients };
+    if (ca !== undefined && clients !== "none") return { ca: await this.read(ca), clients };
     if (this.checksClients)
       throw new TypeError(
         "without tls-ca-cert-file, clients would no longer need a certificate. To allow that, " +

@@ -8,7 +8,6 @@
 
 import { X509Certificate } from "node:crypto";
 import { createSecureContext, type PeerCertificate, type SecureContext } from "node:tls";
-import { defaultAuthorities } from "./authorities.ts";
 import { protocolOptions, refuseRevocationList, verifiesServer } from "./tls-policy.ts";
 
 /** The contents of PEM files. */
@@ -22,27 +21,26 @@ export interface ClientTls {
 
 type Authorities = string | Buffer | (string | Buffer)[];
 
-const defaults: ClientTls = {};
-const contexts = new WeakMap<ClientTls, { trusted: unknown; context: SecureContext }>();
+const contexts = new WeakMap<object, { trusted: unknown; context: SecureContext }>();
 
 /**
  * The options for an outgoing connection. The context is cached for each `tls` object, because
  * parsing hundreds of certificates blocks the thread for tens of milliseconds.
- * @param ca - The current authorities, if they can differ from those in `tls`.
+ * @param trusted - The current authorities: those in `tls`, a service's own, or the default ones.
  * @throws OpenSSL's errors, with `code`, for an invalid client certificate or key;
  *   CRL_NOT_SUPPORTED.
  */
-export function clientOptions(tls: ClientTls, ca: Authorities | undefined = tls.ca) {
-  return { ...verifiesServer, secureContext: clientContext(tls, ca) };
+export function clientOptions(tls: ClientTls, trusted: Authorities) {
+  return { ...verifiesServer, secureContext: clientContext(tls, trusted) };
 }
 
-function clientContext(tls: ClientTls, ca: Authorities | undefined): SecureContext {
+function clientContext(tls: ClientTls, trusted: Authorities): SecureContext {
   const { cert, key } = tls;
-  const owner = ca === undefined && cert === undefined ? defaults : tls;
-  const trusted = ca ?? defaultAuthorities();
+  // The clients without a certificate share the context of the default authorities.
+  const owner = Array.isArray(trusted) && cert === undefined ? trusted : tls;
   const cached = contexts.get(owner);
   if (cached?.trusted === trusted) return cached.context;
-  refuseRevocationList(ca);
+  refuseRevocationList(trusted);
   // Node would replace the text of an empty file with its default authorities.
   const context = createSecureContext({ ...protocolOptions(), ca: [trusted].flat(), cert, key });
   contexts.set(owner, { trusted, context });

@@ -4,12 +4,13 @@
  * @module
  */
 
-import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
-import { authoritiesAt } from "../net/agents.ts";
+import { followingAuthorities } from "../net/agents.ts";
 import { awsSettings } from "../net/aws-settings.ts";
 import { type Environment, takeVariable } from "../process/variables.ts";
+import { blockingFiles } from "../volumes/file-calls.ts";
+import { systemVolumes } from "../volumes/volumes.ts";
 import { addressingStyles, type BucketOptions } from "./bucket-options.ts";
 import { DirectoryObjects } from "./directory.ts";
 import type { ObjectStore } from "./objects.ts";
@@ -26,7 +27,8 @@ interface DestinationOptions extends BucketOptions {
 const invalid = (why: string) => new StrongroomError("DESTINATION_INVALID", why);
 
 /**
- * Must be called on the main thread, whose environment the AWS KMS client shares.
+ * Must be called on the main thread, whose environment the AWS KMS client shares, and before a
+ * node has started, because it blocks on the AWS files.
  * @param url - A directory, or `s3://BUCKET/PATH`.
  * @throws DESTINATION_INVALID.
  */
@@ -41,7 +43,7 @@ export function parseDestination(url: string, options: DestinationOptions = {}):
   if (bucket === undefined || parts.some((part) => part === "." || part === ".."))
     throw invalid("expected s3://BUCKET/PATH, without credentials or options");
   const { environment = process.env } = options;
-  const settings = awsSettings(environment);
+  const settings = awsSettings(environment, blockingFiles);
   const endpoint = options.backupEndpoint || settings.s3Endpoint;
   if (endpoint !== null && !(/^https?:\/\/[^@]+$/.test(endpoint) && URL.canParse(endpoint)))
     throw invalid("the endpoint must be https://HOST[:PORT] or http://HOST[:PORT]");
@@ -81,16 +83,18 @@ function encryptionOf(options: BucketOptions): S3Destination["encryption"] {
 
 function authoritiesIn(caBundle: string | null) {
   try {
-    return authoritiesAt(caBundle, (path) => readFileSync(path, "latin1"));
+    if (caBundle === null) return {};
+    const read = async () => (await systemVolumes.read(caBundle)).bytes.toString("latin1");
+    return followingAuthorities(blockingFiles.read(caBundle).bytes.toString("latin1"), read);
   } catch (error) {
     throw invalid(`the AWS CA bundle ${caBundle} cannot be read: ${Object(error).code}`);
   }
 }
 
 function credentialsIn(environment: Environment) {
-  const accessKeyId = takeVariable(environment, ["AWS_ACCESS_KEY_ID"]);
-  const secretAccessKey = takeVariable(environment, ["AWS_SECRET_ACCESS_KEY"]);
-  const sessionToken = takeVariable(environment, ["AWS_SESSION_TOKEN"]);
+  const accessKeyId = takeVariable(environment, ["AWS_ACCESS_KEY_ID"], blockingFiles);
+  const secretAccessKey = takeVariable(environment, ["AWS_SECRET_ACCESS_KEY"], blockingFiles);
+  const sessionToken = takeVariable(environment, ["AWS_SESSION_TOKEN"], blockingFiles);
   if (accessKeyId === null || secretAccessKey === null) return null;
   return { accessKeyId, secretAccessKey, ...(sessionToken === null ? {} : { sessionToken }) };
 }

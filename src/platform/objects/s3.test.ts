@@ -128,7 +128,7 @@ test("S3: the startup check accepts credentials that may not delete", async () =
   expect(answers).toEqual([]);
 });
 
-test("S3: the AWS profile applies unless a variable or a setting overrides it", () => {
+test("S3: the AWS profile applies unless a variable or a setting overrides it", async () => {
   const AWS_CONFIG_FILE = join(folder, "config");
   const lines = [
     ...["[default]", "region = eu-west-1 # Ireland", "endpoint_url = https://default.test"],
@@ -140,12 +140,13 @@ test("S3: the AWS profile applies unless a variable or a setting overrides it", 
     parseDestination("s3://b", { ...options, environment: { AWS_CONFIG_FILE, ...variables } });
   const ofDefault = { region: "eu-west-1", endpoint: "https://default.test", usesPathStyle: true };
   expect(parse({})).toMatchObject(ofDefault);
-  expect(parse({ AWS_PROFILE: "corp", AWS_REGION: "own" })).toMatchObject({
+  const ofCorp = parse({ AWS_PROFILE: "corp", AWS_REGION: "own" });
+  expect(ofCorp).toMatchObject({
     region: "own",
     endpoint: "https://s3.test",
     usesPathStyle: false,
-    connection: { readCa: expect.toSatisfy((read) => read() === tls.cert) },
   });
+  expect(ofCorp.kind === "s3" && (await ofCorp.connection.readCa?.())).toBe(tls.cert);
   const byPath = parse({ AWS_PROFILE: "corp" }, { backupAddressing: "path" });
   expect(byPath).toMatchObject({ usesPathStyle: true });
   const ignoring = parse({ AWS_IGNORE_CONFIGURED_ENDPOINT_URLS: "true" });

@@ -4,8 +4,9 @@
  * `NAME_FILE` specifies, which is the convention for Docker and Kubernetes secrets.
  * @module
  */
-import { readFileSync, statSync } from "node:fs";
+
 import { StrongroomError } from "../../base/errors.ts";
+import type { BlockingFiles } from "../../base/ports.ts";
 
 export type Environment = Record<string, string | undefined>;
 
@@ -18,11 +19,12 @@ const taken = new WeakMap<Environment, Map<string, string>>();
 const secretBytesMax = 64 * 1024;
 
 /** Errors omit the path, because the variable may hold the secret itself by mistake. */
-function readSecret(variable: string, path: string): string {
+function readSecret(variable: string, path: string, files: BlockingFiles): string {
   try {
-    const status = statSync(path);
     // Opening a named pipe could block, and the file is read again at each reload.
-    if (status.isFile() && status.size <= secretBytesMax) return readFileSync(path, "utf8");
+    const options = { bytesMax: secretBytesMax, isRegularOnly: true, subject: variable };
+    const { status, bytes } = files.read(path, options);
+    if (status.regular && status.bytes <= secretBytesMax) return bytes.toString("utf8");
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     throw new StrongroomError("CONFIG_UNREADABLE", `the file in ${variable}: ${code}`);
@@ -36,13 +38,17 @@ function readSecret(variable: string, path: string): string {
  * @returns its text without trailing line breaks, or null if that variable is not set.
  * @throws CONFIG_UNREADABLE; CONFIG_INVALID if the file is empty or `NAME` is set as well.
  */
-export function readVariableFile(environment: Environment, name: string): string | null {
+export function readVariableFile(
+  environment: Environment,
+  name: string,
+  files: BlockingFiles,
+): string | null {
   const variable = `${name}_FILE`;
   const path = environment[variable];
   if (path === undefined) return null;
   if (environment[name] !== undefined)
     throw new StrongroomError("CONFIG_INVALID", `${name} and ${variable} are both set; remove one`);
-  const text = readSecret(variable, path).replace(/[\r\n]+$/, "");
+  const text = readSecret(variable, path, files).replace(/[\r\n]+$/, "");
   if (text === "") throw new StrongroomError("CONFIG_INVALID", `${variable}: the file is empty`);
   return text;
 }
@@ -51,8 +57,12 @@ export function readVariableFile(environment: Environment, name: string): string
  * Like `takeFromEnvironment`, but each of `names` may also be given as a file.
  * @throws the errors of `readVariableFile`.
  */
-export function takeVariable(environment: Environment, names: readonly string[]): string | null {
-  const [inFile] = names.flatMap((name) => readVariableFile(environment, name) ?? []);
+export function takeVariable(
+  environment: Environment,
+  names: readonly string[],
+  files: BlockingFiles,
+): string | null {
+  const [inFile] = names.flatMap((name) => readVariableFile(environment, name, files) ?? []);
   return inFile ?? takeFromEnvironment(environment, names);
 }
 

@@ -279,7 +279,7 @@ function peerOf({ remoteAddress, remotePort }: Pick<Socket, "remoteAddress" | "r
 }
 
 /** @returns a function to call when the port closes. @throws ADMIN_TLS_INVALID. */
-function secure(server: Server, certificates: PortCertificates, limits: HttpLimits): () => void {
+function secure(server: Server, certificates: PortCertificates, limits: HttpLimits) {
   const tls = new NodeTlsPort({
     handshakeTimeout: limits.requestMsMax,
     ALPNProtocols: ["h2", "http/1.1"],
@@ -318,7 +318,7 @@ export async function openHttpServer(
       else takeFirst?.call(first, socket);
     });
   });
-  const detach = address.tls && secure(first, address.tls, limits);
+  const detach = address.tls && (await secure(first, address.tls, limits));
   first.prependListener("connection", limiter.take);
   await listen(first, address).catch((error) => {
     detach?.();

@@ -98,7 +98,7 @@ test("tls: console logins do not outlast an authority", async () => {
   const session = await call("SessionService/LogIn", await link());
   for (const authority of ["ca", "outsider"]) {
     const unused = await link();
-    certificates.replace({ ...files, ca: path(authority) });
+    (await certificates.prepareReplace({ ca: path(authority) }))();
     await setImmediate();
     const isKept = authority === "ca";
     expect((await call("AdminService/GetCapability", {}, session)).isAccepted).toBe(isKept);

@@ -5,10 +5,12 @@
  * checked through the open descriptor, and is rejected if other users can read or replace it.
  * @module
  */
+
 import { createHash, timingSafeEqual } from "node:crypto";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Disk, Random } from "../../base/ports.ts";
-import { readSecretFile } from "../../platform/disk/secret-file.ts";
+import { judged } from "../../platform/disk/secret-file.ts";
+import { readFile } from "../../platform/volumes/file-calls.ts";
 
 const tokenBytes = 32;
 const tokenPattern = /^[0-9a-f]{64}$/;
@@ -22,7 +24,8 @@ const fileBytesMax = 256;
 function readToken(path: string): string | null {
   let text: string;
   try {
-    const bytes = readSecretFile(path, fileBytesMax, ({ regular, mode, ownerTrusted }) => {
+    const file = readFile(path, { bytesMax: fileBytesMax, isRegularOnly: true });
+    const bytes = judged(file, ({ regular, mode, ownerTrusted }) => {
       if (!regular) throw new StrongroomError("ADMIN_TOKEN_UNSAFE", "not a regular file");
       if (!ownerTrusted)
         throw new StrongroomError("ADMIN_TOKEN_UNSAFE", "it is owned by another user");

@@ -4,11 +4,13 @@
  * for a node found by its data directory, be exactly the one that the node saved.
  * @module
  */
+
 import type { RequestOptions } from "node:https";
 import type { Interceptor, Transport } from "@connectrpc/connect";
 import { createConnectTransport } from "@connectrpc/connect-node";
 import { isLoopback } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { defaultAuthoritiesBlocking } from "../../platform/net/authorities.ts";
 import { clientOptions, pinnedTo } from "../../platform/net/trust.ts";
 import { type AdminTarget, groupHeader } from "./find.ts";
 
@@ -19,7 +21,7 @@ function tlsOptions({ ca, cert, key, pinned }: AdminTarget): RequestOptions {
   const own = cert === undefined || key === undefined ? {} : { cert, key };
   if (pinned !== undefined) return { ...own, ...pinnedTo(pinned) };
   try {
-    return clientOptions(own, ca);
+    return clientOptions(own, ca ?? defaultAuthoritiesBlocking());
   } catch (cause) {
     const detail = `--tls-ca, --tls-cert or --tls-key: ${(cause as Error).message}`;
     throw new StrongroomError("CONFIG_INVALID", detail, { cause });

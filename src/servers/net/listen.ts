@@ -167,11 +167,11 @@ class Listeners {
     return bound !== null;
   }
 
-  private openTls({ certificates, handshakeMsMax }: Sockets): void {
+  private async openTls({ certificates, handshakeMsMax }: Sockets): Promise<void> {
     assert(certificates !== undefined);
     const name = this.redis.dataServer === null ? "client port" : "sentinel port";
     this.secure = new TlsListener(this.redis, this.acceptor, this.accepting(""), handshakeMsMax);
-    this.detach = certificates.attach(name, this.secure);
+    this.detach = await certificates.attach(name, this.secure);
   }
 
   async unix(path: string): Promise<void> {
@@ -211,7 +211,7 @@ class Listeners {
   /** Opens the sockets. If one fails, closes the ones that are already open. */
   async open(options: Sockets): Promise<void> {
     try {
-      if (options.tlsPort !== undefined) this.openTls(options);
+      if (options.tlsPort !== undefined) await this.openTls(options);
       for (const address of (options.bind ?? bindDefault).map(parseBind)) {
         if (options.port !== undefined) await this.tcp(address, options.port);
         if (this.secure !== null) await this.tls(address, options.tlsPort as number, this.secure);

@@ -85,7 +85,7 @@ export class SqsListener {
     const { port, tlsPort } = options;
     const listener = new SqsListener(service, options);
     try {
-      const tls = tlsPort === undefined ? null : listener.openTls();
+      const tls = tlsPort === undefined ? null : await listener.openTls();
       for (const address of options.bind) {
         if (port !== undefined) await listener.listen(address, port, null);
         if (tlsPort !== undefined) await listener.listen(address, tlsPort, tls);
@@ -119,14 +119,14 @@ export class SqsListener {
     this.servers.push(server);
   }
 
-  private openTls(): NodeTlsPort {
+  private async openTls(): Promise<NodeTlsPort> {
     const { certificates } = this.options;
     assert(certificates !== undefined);
     const tls = new NodeTlsPort({
       handshakeTimeout: handshakeMsDefault,
       ALPNProtocols: ["http/1.1"],
     });
-    this.detach = certificates.attach("SQS port", tls);
+    this.detach = await certificates.attach("SQS port", tls);
     return tls;
   }
 

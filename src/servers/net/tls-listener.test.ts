@@ -56,8 +56,8 @@ function chainFile(authorities: number): string {
   return file;
 }
 
-function renew(tlsCa: string): void {
-  rig.certificates.replace({ cert: issued.tlsCert, key: issued.tlsKey, ca: tlsCa || undefined });
+async function renew(ca: string): Promise<void> {
+  (await rig.certificates.prepareReplace({ cert: issued.tlsCert, key: issued.tlsKey, ca }))();
 }
 
 /** Node's options, such as `--tls-cipher-list`, set these values. */
@@ -157,7 +157,7 @@ function certificates(): void {
     const [session] = await once(first.secure, "session");
     const second = await open({ maxVersion, session });
     expect([await isServed(second), second.secure.isSessionReused()]).toEqual([true, true]);
-    renew(path("outsider"));
+    await renew(path("outsider"));
     expect(await outcome({ maxVersion, session, ...identity("client") })).toBeNull();
     expect(await outcome({ maxVersion, ...identity("outsider") })).not.toBeNull();
     expect(await isServed(second)).toBe(true);
@@ -171,21 +171,21 @@ function certificates(): void {
     expect(await outcome({ maxVersion, session, ...identity("client") })).not.toBeNull();
   });
 
-  test("tls: a key of another type than the certificate's is refused", () => {
+  test("tls: a key of another type than the certificate's is refused", async () => {
     const tlsKey = join(folder, "ed25519");
     const { privateKey } = generateKeyPairSync("ed25519");
     writeFileSync(tlsKey, privateKey.export({ type: "pkcs8", format: "pem" }));
-    expect(() => rig.certificates.replace({ cert: issued.tlsCert, key: tlsKey })).toThrow(
+    await expect(rig.certificates.prepareReplace({ key: tlsKey })).rejects.toThrow(
       /does not belong to the certificate/,
     );
   });
 
-  test("tls: a key with a passphrase is refused for that reason", () => {
+  test("tls: a key with a passphrase is refused for that reason", async () => {
     const tlsKey = join(folder, "protected");
     const format = { type: "pkcs8", format: "pem", cipher: "aes-256-cbc" } as const;
     const key = createPrivateKey(readFileSync(issued.tlsKey));
     writeFileSync(tlsKey, key.export({ ...format, passphrase: "secret" }));
-    expect(() => rig.certificates.replace({ cert: issued.tlsCert, key: tlsKey })).toThrow(
+    await expect(rig.certificates.prepareReplace({ key: tlsKey })).rejects.toThrow(
       /has a passphrase/,
     );
   });
@@ -194,9 +194,9 @@ function certificates(): void {
     const raw = await rig.openPlain();
     await until(() => redis().handshakes === 1);
     const client = new TlsClient(raw);
+    let sent: Promise<unknown> = Promise.resolve();
     client.send = (bytes) => {
-      renew("");
-      raw.write(bytes);
+      sent = sent.then(() => renew("")).then(() => raw.write(bytes));
     };
     expect(await isServed(client)).toBe(true);
     expect(client.secure.getPeerCertificate().issuer.CN).not.toBe("test-authority");
@@ -207,7 +207,7 @@ function certificates(): void {
     using create = vi.spyOn(NativeTlsContext, "create");
     using prepare = vi.spyOn(TlsListener.prototype, "prepare");
     await restart();
-    renew("");
+    await renew("");
     for (const [{ key }] of [create.mock.calls[0], prepare.mock.calls[1]])
       expect(new Set(key)).toEqual(new Set([0]));
   });
@@ -242,13 +242,13 @@ function renewals(): void {
     const { certificates } = rig;
     const prepare = (name: string) =>
       certificates.prepareReload({ ...certificates.paths, ca: path(name) });
-    const overtaken = prepare("ca");
-    renew(path("client"));
-    renew(path("outsider"));
-    for (const commit of [overtaken, prepare("ca"), prepare("client")])
-      expect([commit(), certificates.paths.ca]).toEqual([["ca"], path("outsider")]);
+    const overtaken = await prepare("ca");
+    await renew(path("client"));
+    await renew(path("outsider"));
+    for (const commit of [overtaken, await prepare("ca"), await prepare("client")])
+      expect([await commit(), certificates.paths.ca]).toEqual([["ca"], path("outsider")]);
     for (const name of ["server", "ca"])
-      expect([prepare(name)(), certificates.paths.ca]).toEqual([[], path(name)]);
+      expect([await (await prepare(name))(), certificates.paths.ca]).toEqual([[], path(name)]);
   });
 }
 
@@ -302,7 +302,7 @@ function handshakes(): void {
     const acceptor = new Acceptor(redis(), expected === NativeTransport ? nativeSockets() : null);
     const listener = new TlsListener(redis(), acceptor, options, onlyTls.handshakeMsMax);
     const files = new PortCertificates({ cert: chainFile(1000), key: issued.tlsKey });
-    onTestFinished(files.attach("client port", listener));
+    onTestFinished(await files.attach("client port", listener));
     const server = createServer((socket) => listener.begin(socket)).listen(options.unixPath);
     const native = acceptor.takeOver(server, options, listener.beginNative);
     const socket = connect(options.unixPath).setEncoding("latin1");
@@ -451,7 +451,7 @@ function onlyAddon(): void {
   test("tls: node:tls takes over if the addon cannot use OpenSSL", async () => {
     using _ = vi.spyOn(NativeTlsContext, "create").mockReturnValue(null);
     await restart();
-    renew("");
+    await renew("");
     expect(await isServed(await open())).toBe(true);
     expect(transports()[0]).toBeInstanceOf(SocketTransport);
   });

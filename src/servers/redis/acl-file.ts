@@ -15,9 +15,9 @@ import {
 /** The file given by `--aclfile`. */
 export interface AclFile {
   readonly path: string;
-  /** @throws StrongroomError ACL_FILE_UNUSABLE. */
+  /** @throws StrongroomError ACL_FILE_UNUSABLE, VOLUME_STALLED. */
   read(): Promise<string>;
-  /** Replaces the file. @throws StrongroomError ACL_FILE_UNUSABLE. */
+  /** Replaces the file. @throws StrongroomError ACL_FILE_UNUSABLE, VOLUME_STALLED. */
   write(text: string): Promise<void>;
 }
 

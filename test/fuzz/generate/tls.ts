@@ -144,7 +144,8 @@ export async function visitTls(listening: Listening, seed: number): Promise<bool
   const visits = c.list(1 + c.below(8), visit);
   if (c.once(8)) {
     for (let turns = c.below(12); turns > 0; turns--) await nextTurn();
-    const refusal = listening.redis.settings.apply([{ name: "tls-cert-file", value: files.cert }]);
+    const changes = [{ name: "tls-cert-file", value: files.cert }];
+    const refusal = (await listening.redis.settings.prepareFiles(changes))();
     if (refusal !== null) throw new Error(refusal);
   }
   return (await Promise.all(visits)).every(Boolean);

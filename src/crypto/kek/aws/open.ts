@@ -5,18 +5,19 @@
  * ignore our time limits. See the AWS KMS API Reference: Encrypt, Decrypt, DescribeKey.
  * @module
  */
+
 import type { KMSClient } from "@aws-sdk/client-kms";
 import { StrongroomError } from "../../../base/errors.ts";
-import { authoritiesAt, httpsAgent } from "../../../platform/net/agents.ts";
+import { httpsAgent } from "../../../platform/net/agents.ts";
 import { awsSettings } from "../../../platform/net/aws-settings.ts";
 import { loadSdk } from "../../../platform/process/sdks.ts";
-import { takeVariable } from "../../../platform/process/variables.ts";
+import { authoritiesAt } from "../authorities.ts";
 import type { KekDeps } from "../deps.ts";
 import { connectionFailure, safeErrorText, statusFailure, unknownFailure } from "../failures.ts";
 import type { KekProvider } from "../provider.ts";
 import { type KmsOperation, Lazy, RemoteKek, type RemoteKms } from "../remote.ts";
 import type { Attempt, Failure } from "../retry.ts";
-import { readCertificates } from "../secrets.ts";
+import { takeSecret, withKekFiles } from "../secrets.ts";
 import { type AwsSpec, parseAwsSpec } from "./spec.ts";
 
 const contextName = "strongroom";
@@ -108,10 +109,12 @@ class AwsKms implements RemoteKms {
       () => import("@aws-sdk/client-kms"),
     );
     const { region, endpoint, profile } = this.#spec;
-    const credentials = this.#credentials();
-    const { environment } = this.#deps;
-    const { caBundle } = awsSettings(environment, profile);
-    const authorities = authoritiesAt(caBundle, readCertificates);
+    const credentials = await this.#credentials();
+    const { environment, volumes } = this.#deps;
+    const { caBundle } = await withKekFiles(volumes, (files) =>
+      awsSettings(environment, files, profile),
+    );
+    const authorities = await authoritiesAt(volumes, caBundle);
     const client = new sdk.KMSClient({
       region,
       maxAttempts: 1,
@@ -127,12 +130,11 @@ class AwsKms implements RemoteKms {
    * Reads the credentials from the environment and then removes them from it. If there are none,
    * the SDK uses its usual sources.
    */
-  #credentials() {
+  async #credentials() {
     if (this.#spec.profile !== null) return null;
-    const take = (name: string) => takeVariable(this.#deps.environment, [name]);
-    const accessKeyId = take("AWS_ACCESS_KEY_ID");
-    const secretAccessKey = take("AWS_SECRET_ACCESS_KEY");
-    const sessionToken = take("AWS_SESSION_TOKEN");
+    const accessKeyId = await takeSecret(this.#deps, "AWS_ACCESS_KEY_ID");
+    const secretAccessKey = await takeSecret(this.#deps, "AWS_SECRET_ACCESS_KEY");
+    const sessionToken = await takeSecret(this.#deps, "AWS_SESSION_TOKEN");
     if (accessKeyId === null || secretAccessKey === null) return null;
     const session = sessionToken === null ? {} : { sessionToken };
     return { accessKeyId, secretAccessKey, ...session };

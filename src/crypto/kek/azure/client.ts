@@ -9,13 +9,14 @@
 import type { DefaultAzureCredential } from "@azure/identity";
 import type { CryptographyClient, KeyClient, KeyClientOptions } from "@azure/keyvault-keys";
 import { StrongroomError } from "../../../base/errors.ts";
-import { authoritiesAt, ServiceAgents } from "../../../platform/net/agents.ts";
+import { ServiceAgents } from "../../../platform/net/agents.ts";
 import { certificatesIn } from "../../../platform/net/authorities.ts";
 import { usedCertificates } from "../../../platform/net/expiry.ts";
 import { loadSdk } from "../../../platform/process/sdks.ts";
-import { readVariable, takeVariable } from "../../../platform/process/variables.ts";
+import { readVariable } from "../../../platform/process/variables.ts";
+import { authoritiesAt } from "../authorities.ts";
 import type { KekDeps } from "../deps.ts";
-import { readCertificates } from "../secrets.ts";
+import { readCertificates, takeSecret } from "../secrets.ts";
 import type { AzureSpec } from "./spec.ts";
 
 /**
@@ -42,7 +43,7 @@ export async function loadAzure(spec: AzureSpec, deps: KekDeps): Promise<AzureCl
   const missing = "KEK_DRIVER_MISSING";
   const sdk = await loadSdk("@azure/keyvault-keys", missing, () => import("@azure/keyvault-keys"));
   const ids = await loadSdk("@azure/identity", missing, () => import("@azure/identity"));
-  const authorities = authoritiesAt(spec.caFile, readCertificates);
+  const authorities = await authoritiesAt(deps.volumes, spec.caFile);
   const agents = new ServiceAgents({ environment: deps.environment, ...authorities });
   const transport = {
     retryOptions: { maxRetries: 0 },
@@ -52,7 +53,7 @@ export async function loadAzure(spec: AzureSpec, deps: KekDeps): Promise<AzureCl
     proxyOptions: { host: "http://unused.invalid", port: 1 },
     additionalPolicies: [{ policy: agentPolicy(agents), position: "perRetry" as const }],
   };
-  const credential = credentialOf(ids, transport, deps);
+  const credential = await credentialOf(ids, transport, deps);
   const options: KeyClientOptions = {
     ...transport,
     additionalPolicies: [
@@ -83,12 +84,12 @@ export async function loadAzure(spec: AzureSpec, deps: KekDeps): Promise<AzureCl
  * Reads a service principal's secret from the environment and then removes it from there. If there
  * is none, the SDK uses its default credentials.
  */
-function credentialOf(ids: Identity, transport: object, deps: KekDeps): Credential {
+async function credentialOf(ids: Identity, transport: object, deps: KekDeps): Promise<Credential> {
   const { environment } = deps;
   const tenant = readVariable(environment, ["AZURE_TENANT_ID"]);
   const client = readVariable(environment, ["AZURE_CLIENT_ID"]);
   const authorityHost = readVariable(environment, ["AZURE_AUTHORITY_HOST"]);
-  const secret = takeVariable(environment, ["AZURE_CLIENT_SECRET"]);
+  const secret = await takeSecret(deps, "AZURE_CLIENT_SECRET");
   // Do not ask Microsoft about a login service that the operator has configured.
   const authority = authorityHost === null ? {} : { authorityHost, disableInstanceDiscovery: true };
   const options = { ...transport, ...authority };
@@ -96,15 +97,19 @@ function credentialOf(ids: Identity, transport: object, deps: KekDeps): Credenti
     return new ids.ClientSecretCredential(tenant, client, secret, options);
   const create = (): Credential => new ids.DefaultAzureCredential(options);
   const path = readVariable(environment, ["AZURE_CLIENT_CERTIFICATE_PATH"]);
-  return path === null ? create() : followingCertificate(path, create);
+  return path === null ? create() : followingCertificate(deps, path, create);
 }
 
 /** The SDK keeps the first certificate that it reads, so a renewal needs a new credential. */
-function followingCertificate(path: string, create: () => Credential): Credential {
+function followingCertificate(
+  { volumes }: KekDeps,
+  path: string,
+  create: () => Credential,
+): Credential {
   let known: { readonly chain: string; readonly credential: Credential } | null = null;
   return {
     getToken: async (...all) => {
-      const chain = certificatesIn(readCertificates(path)).join("\n");
+      const chain = certificatesIn(await readCertificates(volumes, path)).join("\n");
       if (chain !== "") usedCertificates.noteClient("Microsoft Entra ID", chain);
       if (known?.chain !== chain) known = { chain, credential: create() };
       return known.credential.getToken(...all);

@@ -15,13 +15,13 @@
  */
 import { StrongroomError } from "../../../base/errors.ts";
 import type { Pkcs11Answer, Pkcs11Driver, Pkcs11Request } from "../../../platform/crypto/pkcs11.ts";
-import { takeVariable } from "../../../platform/process/variables.ts";
+import { takeFromEnvironment } from "../../../platform/process/variables.ts";
 import type { KekDeps } from "../deps.ts";
 import { unknownFailure } from "../failures.ts";
 import { dekBytes, type KekProvider } from "../provider.ts";
 import { RemoteKek, type RemoteKms } from "../remote.ts";
 import type { Failure } from "../retry.ts";
-import { readSecretText } from "../secrets.ts";
+import { readSecretText, takeSecret } from "../secrets.ts";
 import { answerError, isPinRefusal } from "./codes.ts";
 import { type Pkcs11Name, parsePkcs11Uri } from "./uri.ts";
 
@@ -50,7 +50,9 @@ class Pkcs11Kms implements RemoteKms {
     this.id = name.id;
     this.#name = name;
     this.#deps = deps;
-    takeVariable(deps.environment, [pinVariable]);
+    // The PIN leaves the environment at once, unless `#pin` must refuse it beside a PIN file.
+    if (deps.environment[`${pinVariable}_FILE`] === undefined)
+      takeFromEnvironment(deps.environment, [pinVariable]);
   }
 
   async examine(): Promise<void> {
@@ -114,7 +116,7 @@ class Pkcs11Kms implements RemoteKms {
 
   async #call(request: Omit<Pkcs11Request, "place" | "pin">): Promise<Buffer> {
     const driver = this.#driver();
-    const pin = this.#pin();
+    const pin = await this.#pin();
     const bytes = Buffer.from(pin, "utf8");
     if (this.#calls >= callsMax)
       throw new StrongroomError(
@@ -145,12 +147,12 @@ class Pkcs11Kms implements RemoteKms {
     throw new StrongroomError("KEK_DRIVER_MISSING", `the native addon is needed: ${how}`);
   }
 
-  #pin(): string {
+  async #pin(): Promise<string> {
     const { pinFile } = this.#name;
     const pin =
       pinFile === null
-        ? takeVariable(this.#deps.environment, [pinVariable])
-        : readSecretText(pinFile);
+        ? await takeSecret(this.#deps, pinVariable)
+        : await readSecretText(this.#deps.volumes, pinFile);
     if (pin === null)
       throw new StrongroomError("KEK_CREDENTIALS", `neither pin-source= nor ${pinVariable} is set`);
     if (pin === this.#refusedPin)

@@ -48,11 +48,13 @@ export class VaultClient {
   readonly #http: HttpClient;
   readonly #namespace: string | null;
   readonly #environment: Environment;
+  readonly #volumes: KekDeps["volumes"];
 
-  constructor(spec: VaultSpec, { http, environment }: Pick<KekDeps, "http" | "environment">) {
+  constructor(spec: VaultSpec, { http, environment, volumes }: KekDeps) {
     this.#spec = spec;
     this.#http = http;
     this.#environment = environment;
+    this.#volumes = volumes;
     this.#namespace =
       spec.namespace ?? readVariable(environment, variableNames(spec.provider, "NAMESPACE"));
   }
@@ -80,7 +82,7 @@ export class VaultClient {
     }
   }
 
-  #send(
+  async #send(
     method: "GET" | "POST",
     url: URL,
     token: string | null,
@@ -98,7 +100,7 @@ export class VaultClient {
       signal,
       bytesMax: answerBytesMax,
       ...(body === null ? {} : { body: JSON.stringify(body) }),
-      connection: connectionOf(this.#spec, this.#environment),
+      connection: await connectionOf(this.#spec, this.#environment, this.#volumes),
     });
   }
 

@@ -36,7 +36,7 @@ export class VaultLogin {
   async token(attempt: Attempt): Promise<string> {
     if (this.#token !== null && this.#deps.clock.monotonicMs() < this.#endsMs) return this.#token;
     this.#endsMs = Number.POSITIVE_INFINITY;
-    this.#token = this.#spec.auth === "token" ? this.#given() : await this.#login(attempt);
+    this.#token = this.#spec.auth === "token" ? await this.#given() : await this.#login(attempt);
     return this.#token;
   }
 
@@ -44,16 +44,16 @@ export class VaultLogin {
    * The provided token that the next startup would use, which an agent may have replaced.
    * @throws KEK_CREDENTIALS.
    */
-  reread(): string {
-    this.#token = this.#given();
+  async reread(): Promise<string> {
+    this.#token = await this.#given();
     return this.#token;
   }
 
   /** Called after a token is rejected. Returns true if a different token may be available. */
-  replace(refused: string): boolean {
+  async replace(refused: string): Promise<boolean> {
     if (this.#token === refused) this.#token = null;
     if (this.#spec.auth !== "token") return true;
-    return this.#tokenFile() !== null && this.#given() !== refused;
+    return this.#tokenFile() !== null && (await this.#given()) !== refused;
   }
 
   close(): void {
@@ -72,19 +72,19 @@ export class VaultLogin {
     return this.#spec.tokenFile ?? this.#variable("TOKEN_FILE");
   }
 
-  #given(): string {
+  async #given(): Promise<string> {
     const { provider, tokenFile } = this.#spec;
     const named = tokenFile === null ? this.#secret("TOKEN") : null;
     if (named !== null) return headerSafe(named);
     const file = this.#tokenFile();
-    if (file !== null) return headerSafe(readSecretText(file));
+    if (file !== null) return headerSafe(await readSecretText(this.#deps.volumes, file));
     const [token] = variableNames(provider, "TOKEN");
     throw new StrongroomError("KEK_CREDENTIALS", `neither ${token} nor ${token}_FILE is set`);
   }
 
   async #login(attempt: Attempt): Promise<string> {
     const { auth, authMount } = this.#spec;
-    const body = auth === "approle" ? this.#appRole() : this.#jwt();
+    const body = await (auth === "approle" ? this.#appRole() : this.#jwt());
     try {
       const answer = await this.#client.ask("POST", `auth/${authMount}/login`, null, body, attempt);
       const granted = objectIn(answer, "auth");
@@ -99,24 +99,25 @@ export class VaultLogin {
     }
   }
 
-  #appRole(): Record<string, string> {
+  async #appRole(): Promise<Record<string, string>> {
     const { role, secretIdFile } = this.#spec;
     const roleId = role ?? this.#variable("ROLE_ID");
     if (roleId === null)
       throw new StrongroomError("KEK_CREDENTIALS", "approle needs role= or VAULT_ROLE_ID");
     const file = secretIdFile ?? this.#variable("SECRET_ID_FILE");
-    const secretId = file === null ? this.#secret("SECRET_ID") : readSecretText(file);
+    const secretId =
+      file === null ? this.#secret("SECRET_ID") : await readSecretText(this.#deps.volumes, file);
     if (secretId === null)
       throw new StrongroomError("KEK_CREDENTIALS", "approle needs VAULT_SECRET_ID or its file");
     return { role_id: roleId, secret_id: secretId };
   }
 
-  #jwt(): Record<string, string> {
+  async #jwt(): Promise<Record<string, string>> {
     const { auth, role, jwtFile } = this.#spec;
     if (role === null) throw new StrongroomError("KEK_CREDENTIALS", `${auth} needs role=`);
     const file = jwtFile ?? (auth === "kubernetes" ? kubernetesTokenFile : null);
     if (file === null) throw new StrongroomError("KEK_CREDENTIALS", "jwt needs jwt-file=");
-    return { role, jwt: readSecretText(file, { shared: true }) };
+    return { role, jwt: await readSecretText(this.#deps.volumes, file, { shared: true }) };
   }
 }
 

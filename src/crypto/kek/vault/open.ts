@@ -144,7 +144,7 @@ class TransitKms implements RemoteKms {
       return await this.#client.ask(method, path, token, body, attempt);
     } catch (error) {
       const refused = error instanceof VaultRefusal && [401, 403].includes(error.status);
-      if (!refused || !this.#login.replace(token)) throw error;
+      if (!refused || !(await this.#login.replace(token))) throw error;
       return await this.#client.ask(method, path, await this.#login.token(attempt), body, attempt);
     }
   }

@@ -35,7 +35,7 @@ export class TokenRenewal {
 
   /** @throws KEK_TOKEN_EXPIRING, KEK_CREDENTIALS; errors of the client. */
   async run(attempt: Attempt): Promise<void> {
-    const token = this.#login.reread();
+    const token = await this.#login.reread();
     const ask = (method: "GET" | "POST", action: string) =>
       this.#client.ask(method, `auth/token/${action}`, token, null, attempt);
     const found = objectIn(await ask("GET", "lookup-self"), "data");

@@ -30,6 +30,8 @@ test("alarms: a healthy node has none, and each problem has its own", () => {
   ]);
   expect(alarmsOf({ status: { ...nodeStatus, encryption: false } })).toEqual(["encryption!"]);
   expect(alarmsOf({ disk: { freeBytes: 3, reserveBytes: 1 } })).toEqual(["service"]);
+  expect(alarmsOf({ stalledVolumes: ["/kek", "/backup"] })).toEqual(["service"]);
+  expect(alarmsOf({}, ["volume-stalled"])).toEqual([]);
   const unacknowledgedAlarms = new Map([["backup-damaged", 0] as const]);
   expect(alarmsOf({ unacknowledgedAlarms }, ["rotation-failed"])).toEqual([
     "backup!",

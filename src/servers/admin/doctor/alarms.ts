@@ -73,6 +73,11 @@ const auditProblems = {
   }),
 };
 
+function volumeProblems({ node: { stalledVolumes } }: Facts): Found {
+  const what = `a volume does not respond: ${stalledVolumes.toSorted().join(", ")}`;
+  return [stalledVolumes.length > 0 && { ...problemFor("volume-stalled"), what }];
+}
+
 function spaceProblems({ node: { disk, index, alarmAgesMs }, audit }: Facts): Found {
   return [
     disk.freeBytes < reservesMin * disk.reserveBytes && {
@@ -204,7 +209,7 @@ export function nodeAlarms(facts: Facts): Alarm[] {
     checks.flatMap((check) => check(facts)).flatMap((one) => (one ? [alarmOf(one, area)] : []));
   const checked = [
     ...run("service", stateProblems, corruptionProblems, spaceProblems, searchProblems),
-    ...run("service", speedProblems, jobProblems),
+    ...run("service", speedProblems, volumeProblems, jobProblems),
     ...run("encryption", encryptionProblems, keyProblems),
     ...run("backup", ownBackupProblems),
   ];

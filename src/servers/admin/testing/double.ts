@@ -191,6 +191,7 @@ export class NodeDouble implements AdminBackend, KeyOperations {
       disk: { freeBytes: 2 ** 40, reserveBytes: 2 ** 27 },
       alarms: new Map(),
       alarmAgesMs: new Map(),
+      stalledVolumes: [],
       unacknowledgedAlarms: new Map(),
       alarmCodes: new Map(),
       writes: this.writes,

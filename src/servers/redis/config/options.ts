@@ -22,8 +22,8 @@ interface TlsFiles {
     readonly ca?: string | undefined;
   };
   readonly checksClients: boolean;
-  /** Throws if the files are unusable. */
-  replace(paths: { cert: string; key: string; ca?: string | undefined }): void;
+  /** Rejects if the files are unusable. The returned function switches to them. */
+  prepareReplace(changed: { cert?: string; key?: string; ca?: string }): Promise<() => void>;
 }
 
 /**
@@ -45,7 +45,8 @@ export interface ConfigFile {
    * Stores values by their canonical names, one character per byte, and keeps all other lines.
    * @param users - All users, as the text of an ACL file. They replace the `user` lines, if any.
    * @returns the `user` lines as the next start reads them, or null if they were not replaced.
-   * @throws StrongroomError CONFIG_INVALID, CONFIG_UNREADABLE, CONFIG_UNSAFE, CONFIG_UNWRITABLE.
+   * @throws StrongroomError CONFIG_INVALID, CONFIG_UNREADABLE, CONFIG_UNSAFE, CONFIG_UNWRITABLE,
+   *   VOLUME_STALLED.
    */
   write(changes: ReadonlyMap<string, string>, users: string): Promise<string | null>;
 }

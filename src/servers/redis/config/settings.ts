@@ -126,7 +126,7 @@ class Parameters implements ConfigParameters {
       const size = /-bytes(-max)?$/.test(name) ? bytes(value) : null;
       return settings.set(name, size !== null && "text" in size ? size.text : value);
     }
-    // These change together, in `apply`.
+    // These change together, in `prepareFiles`.
     if (tlsParameters.has(name))
       return value === "" || this.options.certificates !== undefined ? null : noTlsPort;
     const parameter = this.own.get(canonical(name)) as Parameter;
@@ -140,17 +140,23 @@ class Parameters implements ConfigParameters {
     return error;
   }
 
-  apply(changes: readonly SettingChange[]): string | null {
-    if (!changes.some(({ name }) => tlsParameters.has(name))) return null;
-    const [cert, key, ca] = [...tlsParameters.keys()].map(
-      (name) => changes.find((one) => one.name === name)?.value ?? this.get(name) ?? "",
-    );
-    try {
-      this.options.certificates?.replace({ cert, key, ca: ca || undefined });
-      return null;
-    } catch (error) {
-      return `Unable to update TLS configuration: ${(error as Error).message}`;
-    }
+  namesFile(name: string): boolean {
+    return tlsParameters.has(name) && this.options.certificates !== undefined;
+  }
+
+  async prepareFiles(changes: readonly SettingChange[]): Promise<() => string | null> {
+    const files = changes.filter(({ name }) => tlsParameters.has(name));
+    const paths = Object.fromEntries(files.map((one) => [tlsParameters.get(one.name), one.value]));
+    const [prepared] = await Promise.allSettled([this.options.certificates?.prepareReplace(paths)]);
+    return () => {
+      try {
+        if (prepared.status === "rejected") throw prepared.reason;
+        prepared.value?.();
+        return null;
+      } catch (error) {
+        return `Unable to update TLS configuration: ${(error as Error).message}`;
+      }
+    };
   }
 
   /** The value to store for CONFIG GET. */

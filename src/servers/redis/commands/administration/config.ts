@@ -137,7 +137,11 @@ function checkShared(changes: readonly SettingChange[]): void {
  * @returns a promise if one of them is stored with the data. A transaction cannot wait for that,
  *   so if its write fails, the stored values apply again and the error is logged.
  */
-function setAll(call: Call, all: readonly SettingChange[]): Promise<void> | null {
+function setAll(
+  call: Call,
+  all: readonly SettingChange[],
+  useFiles: () => string | null,
+): Promise<void> | null {
   const { settings } = call.server;
   const shared = all.filter(({ name }) => isShared(name));
   checkShared(shared);
@@ -167,7 +171,7 @@ function setAll(call: Call, all: readonly SettingChange[]): Promise<void> | null
     if (why !== null) refuse(name, why, i);
   }
   const names = changes.map(({ name }) => name);
-  const why = settings.apply(changes);
+  const why = useFiles();
   if (why !== null)
     refuse(names.find((name) => name.startsWith("tls-")) ?? "", why, changes.length);
   if (shared.length + ofGroup.length === 0) return null;
@@ -222,15 +226,16 @@ export const configSet = command({
   answersLater(args, server) {
     for (let i = 0; i < args.count; i += 2) {
       const name = args.text(i).toLowerCase();
+      if (server.settings.namesFile(name)) return true;
       if (server.settings.isReplicated(name) && !mayStoreLater(server, name)) return true;
     }
     return false;
   },
   run(call) {
     const all = changesOf(call);
-    const pending = setAll(call, all);
+    const { settings } = call.server;
     const done = (): Promise<void> | void => {
-      for (const { name } of all) call.server.settings.rewriter.touch(canonical(name));
+      for (const { name } of all) settings.rewriter.touch(canonical(name));
       call.audit?.about([{ detail: describeChanges(call.server, all) }]);
       const repeated = all.filter((change) => isForAllNodes(call, change));
       return okAfter(
@@ -238,7 +243,12 @@ export const configSet = command({
         repeated.length > 0 ? changeOthers(call, configSetCall, repeated) : null,
       );
     };
-    return pending === null ? done() : pending.then(done);
+    const set = (useFiles: () => string | null): Promise<void> | void => {
+      const pending = setAll(call, all, useFiles);
+      return pending === null ? done() : pending.then(done);
+    };
+    const readsFiles = all.some(({ name }) => settings.namesFile(name));
+    return readsFiles ? settings.prepareFiles(all).then(set) : set(() => null);
   },
 });
 
@@ -280,9 +290,10 @@ const rewrite = command({
       () => okAfter(call, changeOthers(call, rewriteCall, null)),
       (error) => {
         if (!(error instanceof StrongroomError)) throw error;
-        throw new CommandError(
-          `ERR Rewriting config file: ${error.message}; the file is unchanged`,
-        );
+        // The volume may have stopped answering in the middle of the rename.
+        const kept =
+          error.code === "VOLUME_STALLED" ? "has its old or its new contents" : "is unchanged";
+        throw new CommandError(`ERR Rewriting config file: ${error.message}; the file ${kept}`);
       },
     ),
 });

@@ -1,0 +1,72 @@
+/**
+ * Refuses an audit log that is also another of the node's files. Hazard: the node would append its
+ * lines to that file, which destroys a key.
+ * @module
+ */
+import { resolve } from "node:path";
+import { StrongroomError } from "../../base/errors.ts";
+import { splitSpec } from "../../crypto/kek/spec.ts";
+import type { Setting } from "../../settings/spec.ts";
+import { settingNames, settingTable } from "../../settings/table.ts";
+import type { CliContext } from "../context.ts";
+import type { Settings } from "./resolve.ts";
+
+type Context = Pick<CliContext, "disk" | "environment">;
+type NamedFile = readonly [option: string, path: string];
+
+/** The variables that may name secrets and certificates, including those of the clouds' SDKs. */
+const fileVariable = /^(STRONGROOM|VAULT|BAO|AWS|AZURE|GOOGLE|SSL_CERT|NODE_EXTRA)_(?!AUDIT)/;
+
+/** The key file, or the files in the parameters of a key service. */
+function filesOfKek(spec: string, { environment }: Context): string[] {
+  const { scheme, rest } = splitSpec(spec);
+  if (scheme === "file") return [rest];
+  if (scheme === "env") return [environment[`${rest}_FILE`] ?? []].flat();
+  const values = [...new URLSearchParams(rest.split("?")[1]).values()];
+  return values.map((value) => value.replace(/^file:(\/\/)?/, "")).filter((one) => one[0] === "/");
+}
+
+function namedFiles(context: Context, settings: Settings): NamedFile[] {
+  const ofSettings = settingNames.flatMap((name): NamedFile[] => {
+    const row: Setting = settingTable[name];
+    const value = settings[name];
+    const isPath = row.kind === "text" && row.placeholder === "path" && name !== "audit-log";
+    return isPath && typeof value === "string" ? [[name, value]] : [];
+  });
+  const ofVariables = Object.entries(context.environment).flatMap(([name, path]): NamedFile[] =>
+    path && fileVariable.test(name) ? [[name, path]] : [],
+  );
+  // An origin such as `/etc/strongroom.conf:12` also reveals an included file.
+  const { path, origins } = settings.file;
+  const included = [...origins.values()].flatMap((one) => /^(.+):\d+$/.exec(one)?.[1] ?? []);
+  return [
+    ...settings.kek
+      .flatMap((spec) => filesOfKek(spec, context))
+      .map((one): NamedFile => ["kek", one]),
+    ...[...new Set([path, ...included])].filter(Boolean).map((one): NamedFile => ["config", one]),
+    ...ofSettings,
+    ...ofVariables,
+  ];
+}
+
+/** Follows symbolic links, so call it only before the node has started. @throws CONFIG_INVALID. */
+export function checkAuditFile(context: Context, settings: Settings): void {
+  const given = settings["audit-log"];
+  if (given === undefined || given === "off") return;
+  const realPath = (path: string): string => {
+    try {
+      return context.disk.realPath(path);
+    } catch {
+      // Whatever opens the file reports why it cannot.
+      return resolve(path);
+    }
+  };
+  const own = realPath(given);
+  const [option] = namedFiles(context, settings).find(([, path]) => realPath(path) === own) ?? [];
+  if (option !== undefined)
+    throw new StrongroomError(
+      "CONFIG_INVALID",
+      `audit-log and ${option} name the same file, which the audit log would corrupt. Give ` +
+        "audit-log a file of its own",
+    );
+}
