@@ -91,6 +91,7 @@ export class PeerService implements PositionSource, SnapshotSource {
     return {
       position: replica.position,
       contains: others.map((position) => replica.contains(position)),
+      formerIndex: node.progress.formerIndex,
       generation: node.keeper.document.generation,
       isLogEncrypted: replica.control.logCutover > 0,
       hasData: store.durable.appliedIndex > 0 || !hasNoEpochs(node),

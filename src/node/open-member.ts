@@ -283,6 +283,7 @@ export class MemberOpening {
     await membership.meetGroups();
     const removal = this.hasJoined ? null : await membership.removal();
     if (removal !== null) throw removal;
+    node.progress.forgetAfter(replica.machine.appliedIndex);
     this.hasJoined = true;
     view.joined(membership);
     return membership;

@@ -14,6 +14,7 @@ import {
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { TurnQueue } from "../base/turn-queue.ts";
 import { ClusterTrust } from "../cluster/trust.ts";
+import { historiesDiffer } from "../control/document.ts";
 import { identityOf } from "../control/planning.ts";
 import type { Position } from "../control/positions.ts";
 import { checkLogLength, confirmReplayed } from "../control/reconcile.ts";
@@ -278,10 +279,13 @@ class Opening {
     const mark = closers.length;
     let former: KeyMaterial | null = null;
     const attempt = async (rebuild: Rebuild | null): Promise<Opened> => {
+      const formerHistoryId = this.known?.historyId ?? "";
       const material = await openKeyMaterial(options, { ...deps, store: place.store }, rebuild);
       former = material;
       const { keystore, keeper, macs, document } = material;
       closers.push(() => keystore.close());
+      // A restored directory has been moved to this path.
+      if (historiesDiffer(formerHistoryId, document.historyId)) system.progress.forgetAfter(0);
       const identity = identityOf(document.nodeId);
       const { trust } = this;
       trust?.use(material);
@@ -412,6 +416,7 @@ class Opening {
     const { keeper, document } = material;
     const { control, log } = group.replica;
     await log.start();
+    this.system.progress.forgetAfter(log.last);
     await keeper.follow(control, document.nodeId);
     await register(group.replica, this.system.options.encryption);
     await settleSoleGroup(group.replica);

@@ -434,7 +434,8 @@ test("recovery: after a second loss, a node tells the position of its store", as
   const a = await cluster.start("a");
   expect(await a.run("get", "n")).toBe(bulk("10"));
   await etcd.interrupt("lose");
-  expect(await recover(a, { nodes: 1 })).toMatchObject({ phase: "done" });
+  await expect(recover(a, { nodes: 1 })).rejects.toThrow("RECOVERY_STORES_BEHIND");
+  expect(await recover(a, { nodes: 1, acceptsOlder: true })).toMatchObject({ phase: "done" });
   await requireCount([a], 5);
   await a.node.close();
 });

@@ -64,14 +64,21 @@ export async function recover(
   goesOn: () => boolean,
 ): Promise<RecoveryProgress["phase"] | undefined> {
   const { cluster } = machine.group;
-  const request = { id: cluster.requestId(), ...choice, ignoresBackup: false };
+  const request = { id: cluster.requestId(), ...choice, ignoresBackup: false, acceptsOlder: false };
   // The operator gives up the newer writes of the backup, once he has been told of them.
-  const step = async ({ cluster: view }: StrongroomNode) => {
+  const step = async (node: StrongroomNode): Promise<RecoveryProgress | undefined> => {
+    const view = node.cluster;
     try {
       return await view?.recover(request);
     } catch (error) {
       if (isStrongroomError(error, "RECOVERY_SLOTS_DIFFER") && !cluster.isFaulty)
         withdrawClaims(cluster);
+      if (isStrongroomError(error, "RECOVERY_STORES_BEHIND")) {
+        if (cluster.lossMs < 0 && !machine.group.mayFork)
+          throw new Finding("needless refusal", error.message);
+        request.acceptsOlder = true;
+        return step(node);
+      }
       if (!isStrongroomError(error, "RECOVERY_BACKUP_AHEAD") || cluster.destination === null)
         throw error;
       if (cluster.lossMs < 0 && !machine.group.mayFork)

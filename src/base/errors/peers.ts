@@ -195,6 +195,17 @@ export const peerErrors = {
       "start the node that has them and repeat the command, or discard them with `strongroom " +
       "cluster recover --from NODE`",
   },
+  RECOVERY_STORES_BEHIND: {
+    retryable: false,
+    what:
+      "the nodes stopped before they had stored their last writes, which may have been " +
+      "acknowledged, and this etcd does not have them",
+    kept: "the log stays closed, and the previous etcd still has those writes unless it is lost",
+    todo:
+      "start the nodes with their previous etcd and settings, stop them with SIGTERM once they " +
+      "are ready, and begin again; if that etcd is lost, discard the writes by adding " +
+      "--accept older-state",
+  },
   RECOVERY_NO_DATA: {
     retryable: false,
     what: "the node that would continue the log has no data",

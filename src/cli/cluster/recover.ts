@@ -121,6 +121,7 @@ async function recover({ context, stop, parts }: RecoverDeps, options: Options):
     from,
     oldHomeEnd,
     ignoreBackup,
+    acceptOlderState: options.accept !== undefined,
     replaceGroup,
     cancelMove,
     giveUpSlots: String(options.giveUpSlots ?? ""),
@@ -169,6 +170,12 @@ function addExternalFlags(command: Command): void {
     .option(
       "--nodes <n>",
       "number of nodes in the group that have data; the command waits for all of them",
+    )
+    .addOption(
+      new Option(
+        "--accept <loss>",
+        "continue without the last writes of nodes that were killed",
+      ).choices(["older-state"]),
     )
     .option(
       "--replace-group",

@@ -212,6 +212,8 @@ export class Supervised {
       from: String(from),
       // The conversion has checked the backup by the rules for a single node.
       ignoresBackup: isInit || ignoreBackup === true,
+      // The machine's etcd has been salvaged, and the others are lost, so nothing has more entries.
+      acceptsOlder: true,
     };
     for (; this.stop.reason === null; await keepAliveScheduler.delay(pauseMs)) {
       const progress = await cluster.recover(request);

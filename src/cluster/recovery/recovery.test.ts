@@ -32,6 +32,53 @@ test("recovery: a running node flushes its writes before it leaves a lost log", 
   expect(await leader.run("get", "k")).toContain("acknowledged");
 });
 
+/** The same disks with an empty etcd. */
+function withNewEtcd({ disks }: TestCluster): TestCluster {
+  const cluster = new TestCluster();
+  for (const [name, disk] of disks) cluster.disks.set(name, disk);
+  return cluster;
+}
+
+/** Nodes `a` and `b` are killed after writes that are only in the log. */
+async function killedAfterWrites(): Promise<TestCluster> {
+  const cluster = new TestCluster();
+  const nodes = [await cluster.open("a", rareFlushes), await cluster.open("b", rareFlushes)];
+  await inStep(nodes);
+  for (const { node } of nodes) await node.checkpoint();
+  for (let n = 0; n < 50; n++) await nodes[0].run("incr", "k");
+  await inStep(nodes);
+  for (const one of nodes.toReversed()) await cluster.kill(one);
+  return cluster;
+}
+
+test("recovery: a move after a kill is refused, and its advice keeps all writes", async () => {
+  const old = await killedAfterWrites();
+  for (let attempt = 0; attempt < 2; attempt++) {
+    const early = await withNewEtcd(old).start("a");
+    await expect(recover(early, {})).rejects.toThrow("RECOVERY_STORES_BEHIND");
+    await early.node.close();
+  }
+  await (await leaderOf([await old.open("a")])).node.close();
+  // One complete store is enough.
+  const cluster = withNewEtcd(old);
+  const [a, b] = [closing(await cluster.start("a")), closing(await cluster.start("b"))];
+  await recover(b, { nodes: 2 });
+  await a.node.joined;
+  expect(await a.run("get", "k")).toBe("$2\r\n50\r\n");
+});
+
+test("recovery: writes that were given up are no objection to the next one", async () => {
+  const cluster = withNewEtcd(await killedAfterWrites());
+  const first = await cluster.start("a");
+  await recover(first, { acceptsOlder: true });
+  await first.node.joined;
+  await first.node.close();
+  // Node b has missed that recovery, and still remembers the writes.
+  const next = withNewEtcd(cluster);
+  const [a] = [closing(await next.start("a")), closing(await next.start("b"))];
+  expect((await recover(a, { nodes: 2 })).phase).toBe("done");
+});
+
 test("recovery: a node that is ahead of the log stops the outdated leader", async () => {
   const cluster = new TestCluster();
   cluster.group.truncates = false;

@@ -214,6 +214,7 @@ export class Recovery {
     const ends = oldEnd === undefined || oldEnd.index === 0 ? [end] : [end, oldEnd];
     const objection = request.from === "" ? await this.objection(chosen, answers, ends) : null;
     if (objection !== null) return { ...progress, phase: objection };
+    if (request.from === "" && !request.acceptsOlder) requireStored(chosen, answers);
     const succession = successionOf(request, answers, closed);
     const starting = { ...progress, phase: "starting", chosen: member.nodeId } as const;
     job.ordered = { member, progress: starting };
@@ -271,6 +272,20 @@ export class Recovery {
     );
     return { ...progress, nodes };
   }
+}
+
+/**
+ * Nodes that were killed have their last entries only in the etcd that they used at the time, which
+ * may still exist. Entries that an earlier recovery has given up do not count.
+ * @throws RECOVERY_STORES_BEHIND.
+ */
+function requireStored(chosen: Answer, answers: readonly Answer[]): void {
+  const { position, generation } = chosen.report;
+  const current = answers.filter(({ report }) => report.hasData && report.generation >= generation);
+  const applied = Math.max(...current.map(({ report }) => report.formerIndex ?? 0));
+  if (applied <= position.index) return;
+  const detail = `they had applied entry ${applied}, but their data ends at ${position.index}`;
+  throw new StrongroomError("RECOVERY_STORES_BEHIND", detail);
 }
 
 /** True if the node has registered its store, and is the leader or can reach it. */

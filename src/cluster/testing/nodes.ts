@@ -124,10 +124,10 @@ export async function leaderOf(nodes: readonly TestNode[]): Promise<TestNode> {
 /** Runs `cluster recover` at a node, until its phase is final or `isEnough` accepts it. */
 export async function recover(
   { node }: TestNode,
-  { nodes = 1, from = "", ignoresBackup = false },
+  { nodes = 1, from = "", ignoresBackup = false, acceptsOlder = false },
   isEnough = (_: RecoveryProgress): boolean => false,
 ): Promise<RecoveryProgress> {
-  const request = { id: fresh(), nodes, from, ignoresBackup };
+  const request = { id: fresh(), nodes, from, ignoresBackup, acceptsOlder };
   let progress: RecoveryProgress | undefined;
   await until(async () => {
     progress = (await node.cluster?.recover(request)) as RecoveryProgress;

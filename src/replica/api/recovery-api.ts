@@ -10,6 +10,8 @@ export interface PositionReport {
   readonly position: Position;
   /** For each position in the request, true if the node has passed it. */
   readonly contains: readonly boolean[];
+  /** See `ProgressFile.formerIndex`. Older versions omit it. */
+  readonly formerIndex?: number;
   /** The generation in the node's keyring file. */
   readonly generation: number;
   /** True if the node's history has reached the encrypted log. */
@@ -50,6 +52,8 @@ export interface RecoveryRequest {
   readonly from: string;
   /** Continue even if the backup has newer writes, or cannot be read. */
   readonly ignoresBackup?: boolean;
+  /** Continue even if the nodes had applied entries that neither they nor etcd have any more. */
+  readonly acceptsOlder?: boolean;
   /** Continue even if the directory has another copy of the group, or a later recovery of it. */
   readonly replacesGroup?: boolean;
   /** Continue even if the log was closed for a move to another etcd. */

@@ -161,6 +161,17 @@ export class ProgressFile {
     file?.close();
   }
 
+  /** Call once the node has caught up with a log that may have given up the later entries. */
+  forgetAfter(appliedIndex: number): void {
+    if (this.formerIndex <= appliedIndex) return;
+    this.formerIndex = appliedIndex;
+    this.open();
+    const { view } = this;
+    if (view.getUint8(at.state) !== states.idle) return;
+    view.setFloat64(at.index, appliedIndex, true);
+    this.publish(at.index, at.session);
+  }
+
   /** Must be called before this process proposes in a session. */
   enterSession(session: bigint, appliedIndex: number): void {
     this.open();

@@ -276,6 +276,7 @@ export async function recoverLog(
     from,
     oldHomeEnd,
     ignoresBackup,
+    acceptsOlder: given.acceptOlderState,
     replacesGroup,
     cancelsMove,
     givesUpSlots,
