@@ -9,7 +9,7 @@ import type { ClusterGroups } from "../storage/log/cluster-groups.ts";
 import type { Member } from "../storage/log/cluster-log.ts";
 import { refusalOf } from "./removed-groups.ts";
 import { TestGroups } from "./testing/groups.ts";
-import { closeAll } from "./testing/nodes.ts";
+import { closeAll, TestCluster, untilWaiting } from "./testing/nodes.ts";
 
 const named = (nodeId: string) => [{ nodeId } as Member];
 
@@ -46,4 +46,34 @@ test("removed groups: a node exits, and does not start, once the mark is confirm
   expect(revoked.mock.calls[0]).toMatchObject([{ code: "GROUP_REMOVED", detail: "group 1" }]);
   await closeAll(nodes.splice(1));
   await expect(clusters[1].open("g1")).rejects.toThrow("GROUP_REMOVED");
+});
+
+test("removed groups: an empty node without a sender names the mark, but keeps waiting", async () => {
+  const { nodes, clusters } = await new TestGroups().open();
+  onTestFinished(() => closeAll(nodes));
+  const [, cluster] = clusters;
+  await nodes[1].node.checkpoint();
+  await until(() => cluster.group.first > 1);
+  await closeAll(nodes.splice(1));
+  const directory = { isMarkedRemoved: false, problem: null, copy: async () => {} };
+  Object.assign(cluster.groups ?? {}, { directory });
+  const empty = await cluster.start("empty");
+  onTestFinished(() => empty.node.close());
+  await untilWaiting([empty], "NODE_NO_SENDER");
+  directory.isMarkedRemoved = true;
+  await untilWaiting([empty], "GROUP_REMOVED");
+  nodes.push(await cluster.open("g1"));
+  await empty.node.joined;
+});
+
+test("group number: a node remembers it, even if etcd is lost", async () => {
+  const old = new TestCluster();
+  await (await old.open("a")).node.close();
+  const cluster = new TestCluster();
+  cluster.disks.set("a", old.disks.get("a")!);
+  cluster.placeNumber = 2;
+  await expect(cluster.start("a")).rejects.toThrow(/DATA_DIR_OF_OTHER_GROUP.*group 0, not 2/);
+  expect(await cluster.storage.connect().nodes()).toEqual([]);
+  cluster.placeNumber = 0;
+  await (await cluster.start("a")).node.close();
 });

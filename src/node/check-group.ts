@@ -6,7 +6,7 @@
  */
 
 import { equalBytes } from "../base/bytes.ts";
-import { StrongroomError } from "../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import {
   acceptDocument,
   claimedDocument,
@@ -24,14 +24,18 @@ import type { NodeSystem } from "../replica/node-context.ts";
 import type { ClusterRoot } from "../storage/log/cluster-log.ts";
 import { awaitsRecovery } from "../storage/log/cluster-recovery.ts";
 import type { KeySources } from "./data-keys.ts";
+import type { KnownData } from "./known-database.ts";
 
 interface MemberDeps extends Pick<KeySources, "keks" | "waiting"> {
   readonly root: ClusterRoot;
   readonly primitives: Primitives;
-  readonly joining?: Pick<NodeSystem, "alarm">;
+  readonly joining?: Pick<NodeSystem, "alarm" | "cluster">;
+  readonly known?: Pick<KnownData, "groupOf">;
   /** False once the node has started, and is only reopening its group. */
   readonly isStarting?: () => boolean;
 }
+
+type DocumentDeps = Omit<MemberDeps, "root"> & { readonly root: Pick<ClusterRoot, "place"> };
 
 /**
  * Authenticates the document of this node's group. Waits while no KEK can be reached.
@@ -41,7 +45,7 @@ export async function authenticateDocument(
   bytes: Buffer,
   known: { readonly cluster: string | null; readonly floor: number },
   { encryption, peerKeyMin = 0 }: NodeOptions,
-  deps: MemberDeps,
+  deps: DocumentDeps,
 ): Promise<KeyringFileDocument> {
   const floor = Math.max(known.floor, peerKeyMin);
   const expected = { ...known, floor, place: deps.root.place, encryption };
@@ -54,7 +58,8 @@ export async function authenticateDocument(
  * Checks that a node with keys belongs to this group. Its keyring file is left unchanged, because
  * the group's history may differ from that of the node's store.
  * @returns the group's document, if the node accepts it.
- * @throws RECOVERY_OTHER_*, RECOVERY_NOT_IN_ETCD, CLUSTER_DOCUMENT_REFUSED, KEK_*.
+ * @throws RECOVERY_OTHER_*, RECOVERY_NOT_IN_ETCD, DATA_DIR_OF_OTHER_GROUP,
+ *   CLUSTER_DOCUMENT_REFUSED, KEK_*.
  */
 export async function checkGroup(options: NodeOptions, own: KeyringFileDocument, deps: MemberDeps) {
   const shared = await sharedDocument(options, own, deps);
@@ -74,6 +79,7 @@ async function sharedDocument(
   deps: MemberDeps,
 ): Promise<KeyringFileDocument | null> {
   const bytes = await deps.root.keyring();
+  if (deps.isStarting?.()) await requireOwnNumber(bytes, options, own, deps);
   if (bytes !== null && (await isOtherCopy(bytes, options, own, deps))) {
     // The operator may replace a closed group with its restored backup.
     if ((await deps.root.recovery.inspect()).closure !== null) return null;
@@ -94,6 +100,45 @@ async function sharedDocument(
     deps.joining?.alarm(event, error, error.explain());
     return null;
   }
+}
+
+/**
+ * Under an unused number, the data of a group would seem to have lost its log, and a recovery would
+ * turn it into a second group with the same keys.
+ * @throws DATA_DIR_OF_OTHER_GROUP.
+ */
+async function requireOwnNumber(
+  bytes: Buffer | null,
+  options: NodeOptions,
+  own: KeyringFileDocument,
+  deps: MemberDeps,
+): Promise<void> {
+  const { place } = deps.root;
+  if (claimedDocument(bytes, place)?.cluster.equals(own.cluster)) return;
+  const listed = () =>
+    listedNumberOf(options, own, deps).catch((error) => {
+      // A node starts without its directory, which a recovery consults again.
+      if (!isStrongroomError(error, "DIRECTORY_UNREACHABLE")) throw error;
+    });
+  const group = deps.known?.groupOf(own.historyId) ?? (await listed()) ?? place.group;
+  if (group !== place.group)
+    throw new StrongroomError("DATA_DIR_OF_OTHER_GROUP", `group ${group}, not ${place.group}`);
+}
+
+/** The other number under which the directory has an authentic document of this data, if any. */
+async function listedNumberOf(options: NodeOptions, own: KeyringFileDocument, deps: MemberDeps) {
+  const groups = deps.joining?.cluster?.groups;
+  if (groups?.directory == null) return undefined;
+  for (const group of await groups.directory.groupNumbers()) {
+    const place = { ...deps.root.place, group };
+    const bytes = group === groups.own ? null : await groups.keyring(group);
+    const claimed = claimedDocument(bytes, place);
+    if (bytes === null || !claimed?.cluster.equals(own.cluster)) continue;
+    // Data that has left its cluster is group 0, whatever its number was.
+    if (groups.own === 0 && historiesDiffer(claimed.historyId, own.historyId)) continue;
+    if ((await refusalOf(bytes, options, { ...deps, root: { place } })) === null) return group;
+  }
+  return undefined;
 }
 
 /**
@@ -124,7 +169,7 @@ async function refuseEarlierLog(
 async function refusalOf(
   bytes: Buffer,
   options: NodeOptions,
-  deps: MemberDeps,
+  deps: DocumentDeps,
 ): Promise<StrongroomError | null> {
   try {
     const anyGroup = { cluster: null, floor: 0 };

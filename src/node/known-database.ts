@@ -61,6 +61,8 @@ interface KnownRecord {
   readonly nodeId: string;
   /** The history id that a member's keyring file had at its last start. */
   readonly historyId?: string;
+  /** The group in which a member with that history id has last served. */
+  readonly group?: number | undefined;
   /** True while a database is being created. The directory may still be empty. */
   readonly new: boolean;
   /** True if the database has encryption keys. If so, the node refuses to open it without them. */
@@ -95,8 +97,9 @@ function readRecord(disk: Disk, folder: string): KnownRecord | null {
     const ports = Array.isArray(read.ports) ? read.ports : [];
     const place = { directory: String(read.directory), ports, adopted: read.adopted === true };
     const history = typeof read.historyId === "string" ? { historyId: read.historyId } : {};
+    const group = Number.isSafeInteger(read.group) ? read.group : undefined;
     if (known && typeof nodeId === "string" && /^[0-9a-f]{32}$/.test(cluster))
-      return { ...place, ...history, cluster, nodeId, new: fresh, encrypted, position };
+      return { ...place, ...history, group, cluster, nodeId, new: fresh, encrypted, position };
   } catch (error) {
     if (!(error instanceof SyntaxError || error instanceof TypeError)) throw error;
   }
@@ -255,10 +258,26 @@ export class KnownData {
     const { record, dataDir } = this;
     checkSame(record, dataDir, database);
     const found = { adopted: record === null, ...record, ...recordOf(database, false) };
+    if (record?.historyId !== found.historyId) found.group = undefined;
     // A member gets a new id when its directory has been emptied.
     const hasNewId = (database.generation ?? 0) > 0 && record?.nodeId !== found.nodeId;
     const isSame = record?.encrypted === found.encrypted && record.historyId === found.historyId;
     if (!isSame || record.new || hasNewId) this.write(found);
+  }
+
+  /** The group in which this history has last served here, if that is known. */
+  groupOf(historyId: string): number | undefined {
+    return this.record?.historyId === historyId ? this.record.group : undefined;
+  }
+
+  /** Call once a member has joined its group. A full disk must not keep it from serving. */
+  noteGroup(group: number | undefined): void {
+    try {
+      if (this.record && this.record.group !== group) this.write({ ...this.record, group });
+    } catch (error) {
+      // The next start tries again, and has the directory's evidence until then.
+      if (!isStrongroomError(error, "STATE_DIR_UNUSABLE")) throw error;
+    }
   }
 
   /** See `checkPosition`. */

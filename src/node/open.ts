@@ -249,10 +249,13 @@ class Opening {
       return opened.group.replica;
     };
     // A node that has to wait joins after `openNode` has returned.
-    const enter = (): Promise<Joined> =>
-      opening.enter(open).catch((error) => {
+    const enter = async (): Promise<Joined> => {
+      const joined = await opening.enter(open).catch((error) => {
         throw pathError(error, system.options.dataDir);
       });
+      this.known?.noteGroup(deps.root?.place.group);
+      return joined;
+    };
     const waits = new Promise<{ replica: Replica; membership: null }>((resolve) => {
       opening.onGroup = (replica) => {
         if (replica.state.waitReason !== null) resolve({ replica, membership: null });

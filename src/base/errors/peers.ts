@@ -369,6 +369,14 @@ export const peerErrors = {
       "--rebuild-sidecar` if its cluster is gone; to join as a new machine, move the directory " +
       "aside; restore a single node from a backup, because its last writes were in its log",
   },
+  DATA_DIR_OF_OTHER_GROUP: {
+    retryable: false,
+    what: "the data directory belongs to a group with another number",
+    kept: "neither the data nor any group was changed",
+    todo:
+      "start the node with the --group of its data; to add this machine to another group, move " +
+      "the directory aside, run `strongroom forget`, and start the node again",
+  },
   DATA_DIR_OF_MEMBER: {
     retryable: false,
     what: "the data directory belongs to a cluster member, whose log is in etcd",

@@ -122,8 +122,8 @@ export class Waiting {
     if (reason.code === "LOG_LOST" && startsLog(this.parts.machine?.file)) return;
     if (reason.code === "LOG_LOST") replica.node.alarm("recovery-needed", reason);
     else if (reason.code.startsWith("STORE_")) replica.node.alarm("store-repair-waits", reason);
-    else if (reason.code === "NODE_NO_SENDER") replica.node.alarm("snapshot-waits", reason);
-    else replica.node.alarm("history-forked", reason);
+    else if (reason.code === "LOG_REPLACED") replica.node.alarm("history-forked", reason);
+    else replica.node.alarm("snapshot-waits", reason);
   }
 
   /** @returns an error if the node has to wait, or null if the log has changed in the meantime. */
@@ -241,8 +241,11 @@ export class Waiting {
     if (isDelayed && copyFrom > 1) return chosen;
     if (mayKeep) return "follow";
     if (chosen instanceof StrongroomError) return chosen;
-    if (answers.length === 0) return new StrongroomError("NODE_NO_SENDER", this.held);
-    return this.forked("no other node has it");
+    if (answers.length > 0) return this.forked("no other node has it");
+    // The mark is not authenticated, so the node keeps waiting, and no data is called obsolete.
+    if (position.index === 0 && this.parts.groups?.directory?.isMarkedRemoved === true)
+      return new StrongroomError("GROUP_REMOVED", `group ${this.parts.groups.own}`);
+    return new StrongroomError("NODE_NO_SENDER", this.held);
   }
 
   /**

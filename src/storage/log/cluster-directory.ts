@@ -111,8 +111,10 @@ export interface GroupDirectory {
   readonly isMarkedRemoved: boolean;
   /** Copies now. Resolves after an attempt that started after the call, even if that failed. */
   copy(): Promise<void>;
-  /** @throws DIRECTORY_UNREACHABLE, LOG_UNREACHABLE, LOG_ACCESS_DENIED, like the next three. */
+  /** @throws DIRECTORY_UNREACHABLE, LOG_UNREACHABLE, LOG_ACCESS_DENIED, like the next four. */
   inspect(): Promise<DirectoryCondition>;
+  /** The groups that have ever published their slots, including removed ones. */
+  groupNumbers(): Promise<number[]>;
   /**
    * Publishes this group's slots while it has no leader.
    * @param choose - Gets the claims of all groups except removed ones, and returns the slots.

@@ -388,6 +388,12 @@ export class EtcdDirectory implements GroupDirectory {
     return ranges.some(({ found }) => found.length > 0);
   }
 
+  async groupNumbers(): Promise<number[]> {
+    const success: Operation[] = [{ kind: "get", ...this.keys.slots, keysOnly: true }];
+    const { ranges } = await this.transact(this.channel, { success });
+    return ranges[0].found.flatMap(({ key }) => this.keys.groupIn(key) ?? []);
+  }
+
   claimSlots(choose: (claims: readonly SlotClaim[]) => string): Promise<boolean> {
     const transact = (transaction: EtcdTransaction) => this.transact(this.channel, transaction);
     return claimSlots(transact, this.keys, this.options.group, choose);
