@@ -9,13 +9,19 @@ import { type Logger, loggableFields } from "../cli/serve/logger.ts";
 import { passwordDigestOf, type Settings } from "../cli/settings/resolve.ts";
 import type { StrongroomNode } from "../node/open.ts";
 import { systemScheduler } from "../platform/process/scheduler.ts";
+import { systemVolumes } from "../platform/volumes/volumes.ts";
 import type { ClusterMembership } from "../replica/api/peer-api.ts";
+import { openAclFile } from "../servers/net/acl-file.ts";
 import { type AclFile, parseFile } from "../servers/redis/acl-file.ts";
 import { subjectOfChange } from "../servers/redis/audit.ts";
 import { infoCall } from "../servers/redis/commands/introspection/info/group.ts";
 import { bulkLimitName } from "../servers/redis/config/group.ts";
 import { storedPasswords } from "../servers/redis/config/options.ts";
-import { type StartupHooks, StartupSettings } from "../servers/redis/config/startup.ts";
+import {
+  decideStart,
+  type StartupHooks,
+  StartupSettings,
+} from "../servers/redis/config/startup.ts";
 import {
   type StartupOptions,
   storedNames,
@@ -66,6 +72,32 @@ async function evictionOfLeader({ peers }: ClusterMembership): Promise<Map<strin
   ]);
 }
 
+/** @throws ACL_FILE_UNUSABLE. */
+async function readOptions(node: StrongroomNode, settings: Settings, aclFile: AclFile | undefined) {
+  const { users } = node.engine;
+  const aclText = await aclFile?.read();
+  const options = optionsOf(settings, aclText);
+  const path = aclFile?.path ?? `the user lines of ${settings.file.name}`;
+  const found = parseFile(path, options.file?.text ?? "", users.options, users.host.sha256);
+  if (found.errors.length > 0)
+    throw new StrongroomError("ACL_FILE_UNUSABLE", found.errors.slice(0, 10).join(" "));
+  return { aclText, options, path, found };
+}
+
+/**
+ * For a restored node that waits for its recovery, which it would otherwise cut short by exiting.
+ * @throws RESTORE_SETTINGS_DIFFER, ACL_FILE_UNUSABLE, CONFIG_INVALID.
+ */
+export async function checkRestored(node: StrongroomNode, settings: Settings): Promise<void> {
+  const { aclfile, "data-dir": dataDir } = settings;
+  const { engine, cluster } = node;
+  if (!engine.users.history.isFreshlyRestored) return;
+  const file =
+    aclfile === undefined ? undefined : await openAclFile(systemVolumes, aclfile, dataDir);
+  const { options } = await readOptions(node, settings, file);
+  decideStart({ engine, cluster, isJoining: isJoining(node, settings) }, options);
+}
+
 export class StoredSettings {
   private readonly node: StrongroomNode;
   private readonly logs: Logs;
@@ -94,12 +126,8 @@ export class StoredSettings {
     const { node, settings } = this;
     const { users } = node.engine;
     users.history.node = { id: node.status().nodeId, isMember: node.cluster !== null };
-    this.aclText = await aclFile?.read();
-    const options = optionsOf(settings, this.aclText);
-    const path = aclFile?.path ?? `the user lines of ${settings.file.name}`;
-    const found = parseFile(path, options.file?.text ?? "", users.options, users.host.sha256);
-    if (found.errors.length > 0)
-      throw new StrongroomError("ACL_FILE_UNUSABLE", found.errors.slice(0, 10).join(" "));
+    const { aclText, options, path, found } = await readOptions(node, settings, aclFile);
+    this.aclText = aclText;
     const joins = isJoining(node, settings);
     await withKnownUsers(node, this.logs.logger, async () => {
       const line = found.users.get(defaultName);

@@ -200,6 +200,8 @@ const parts: Parts<StrongroomNode & ServedNode> = {
     reload = request;
     if (hungUp) request();
   },
+  checkWaiting: async (node, settings) =>
+    (await import("./stored-settings.ts")).checkRestored(node, settings),
   listen: async (node, settings, hooks) => {
     const { listen } = await import("./listen.ts");
     const listening = await listen(peers, node, settings, hooks);

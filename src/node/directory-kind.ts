@@ -9,7 +9,13 @@
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk } from "../base/ports.ts";
 import { firstGeneration, type KeyringFileDocument } from "../control/document.ts";
-import { folders, holdsData, isStandby, keyringGroup } from "../replica/api/data-directory.ts";
+import {
+  enclosingDataDir,
+  folders,
+  holdsData,
+  isStandby,
+  keyringGroup,
+} from "../replica/api/data-directory.ts";
 import { manifestName } from "../storage/log/segments/format.ts";
 
 /** A conversion creates the manifest last, and deletes it first. */
@@ -30,6 +36,16 @@ export function refuseMember(disk: Disk, dataDir: string, document: KeyringFileD
 export function refuseOwnLog(disk: Disk, dataDir: string): void {
   if (disk.list(keyringGroup(dataDir).log).length > 0)
     throw new StrongroomError("DATA_DIR_OF_SINGLE_NODE", dataDir);
+}
+
+/**
+ * The outer database might delete the new one as a leftover, or no longer start. A database that is
+ * already there must still open.
+ * @throws DATA_DIR_NESTED.
+ */
+export function refuseNested(disk: Disk, dataDir: string): void {
+  const outer = holdsData(disk, dataDir) ? null : enclosingDataDir(disk, dataDir);
+  if (outer !== null) throw new StrongroomError("DATA_DIR_NESTED", `${dataDir} is in ${outer}`);
 }
 
 /** @throws RESTORE_UNFINISHED, STANDBY_NOT_PROMOTED. */

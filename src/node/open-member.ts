@@ -122,6 +122,7 @@ export class MemberOpening {
     // The group that this call replaces may have failed at an entry that other nodes have applied.
     let copyFrom = former?.entryGuard.copyFrom ?? 0;
     if (former !== undefined) this.replacement.closing(former);
+    let lossCause = "";
     for (;;) {
       await closeAll(this.closers.splice(this.kept));
       this.replacement.closed();
@@ -135,7 +136,7 @@ export class MemberOpening {
       });
       if (replica === null) continue;
       await this.release();
-      const entrance = await this.entrance(replica, copyFrom).catch((error) => {
+      const entrance = await this.entrance(replica, copyFrom, lossCause).catch((error) => {
         this.replacement.openingFailed(error);
         return "reopen" as const;
       });
@@ -149,6 +150,7 @@ export class MemberOpening {
         return { replica, membership: await this.join(replica) };
       } catch (error) {
         if (!isDeparture(error)) this.replacement.openingFailed(error);
+        lossCause = isStrongroomError(error, "LOG_LOST") ? error.detail : "";
         // Until there is a sender, each replay ends at the same entry.
         if (copyFrom > 1 && copyFrom === replica.entryGuard.copyFrom)
           await system.scheduler.delay(replayPauseMs);
@@ -167,13 +169,14 @@ export class MemberOpening {
   }
 
   /** Announces the node to the others, and waits until it can join the group. */
-  private async entrance(replica: Replica, copyFrom: number): Promise<Entrance> {
+  private async entrance(replica: Replica, copyFrom: number, lossCause: string): Promise<Entrance> {
     const { cluster: log, node } = replica;
     assert(log !== null);
     // Other nodes may still consider this one the leader, and ask it to propose entries.
     replica.role.follow(new StrongroomError("NODE_NOT_LEADER", "this node has not joined yet"));
     const checkBackup = (ignoresBackup: boolean) => checkRecovery(replica, ignoresBackup);
     const waiting = new Waiting(replica, new SharedDocument(node), checkBackup, this.replacement);
+    waiting.lossCause = lossCause;
     this.view.entered(log);
     // The group may have rotated its peer key while this node was away.
     this.trust.reread();

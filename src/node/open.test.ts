@@ -9,6 +9,7 @@ import type { DiskFile } from "../base/ports.ts";
 import { openSingle, storeValue } from "../key-management/testing/group.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { closeAll } from "./checks.ts";
+import { copy } from "./testing/folders.ts";
 import { openTestNode } from "./testing/harness.ts";
 
 /** Returns the paths of all open files, the newest last. */
@@ -78,4 +79,17 @@ test("start: a value that is served from a full disk survives a power cut", asyn
   disk.capacityBytes = 0;
   expect(await read(disk)).toBe("$1\r\nw\r\n");
   expect(await read(disk.fork({ kind: "dropped" }))).toBe("$1\r\nw\r\n");
+});
+
+test("start: no database is created inside another, but one that is there opens", async () => {
+  const disk = new MemoryDisk();
+  const openAt = async (dataDir: string) => (await openTestNode(disk, { dataDir })).node.close();
+  await openAt("/data");
+  const before = disk.list("/data");
+  for (const path of ["/data/cache", "/data/store/a/b"])
+    await expect(openAt(path)).rejects.toThrow(`[DATA_DIR_NESTED] ${path} is in /data`);
+  expect(disk.list("/data")).toEqual(before);
+  await openAt("/data-2");
+  copy(disk, "/data-2", "/data/old");
+  await openAt("/data/old");
 });

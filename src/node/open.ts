@@ -44,7 +44,13 @@ import {
   replayLog,
 } from "./checks.ts";
 import { attach, detach, type StoppedNode } from "./convert.ts";
-import { refuseMember, refuseOwnLog, refuseUnfinished, requireData } from "./directory-kind.ts";
+import {
+  refuseMember,
+  refuseNested,
+  refuseOwnLog,
+  refuseUnfinished,
+  requireData,
+} from "./directory-kind.ts";
 import { lockDirectory } from "./directory-lock.ts";
 import {
   type KeyMaterial,
@@ -163,6 +169,7 @@ class Opening {
     const kekSet = await waitForKek(opening, waiting);
     closers.push(() => kekSet.close());
     await requireOutsideData(system);
+    refuseNested(disk, options.dataDir);
     const known = claimKnown(disk, options, alarm);
     this.known = known;
     closers.push(() => known.close());

@@ -3,7 +3,7 @@
 // Method: one cluster of real processes, which each test leaves to the next.
 // @module-tag salvage
 
-import { renameSync } from "node:fs";
+import { cpSync, renameSync, rmSync } from "node:fs";
 import { expect, test } from "vitest";
 import { clientUrlOf } from "../../src/cluster/machines/addresses.ts";
 import { credentialsOf } from "../../src/cluster/machines/authority.ts";
@@ -114,6 +114,30 @@ test("health: it names a slow machine, and the command that relieves it", { time
   const leader = members.find(({ leads }) => leads)?.peerAddress;
   expect(leader).not.toBe(slow.address);
   expect((await etcdLeader()).address).toBe(leader);
+});
+
+test("snapshots: machines that all return to an earlier time wait", { timeout }, async () => {
+  const stopTogether = () => Promise.all(all.map((one) => one.stop()));
+  const startAll = (text: string) => Promise.all(all.map((one) => one.start("serve").says(text)));
+  await stopTogether();
+  for (const { folder } of all) cpSync(folder, `${folder}.snapshot`, { recursive: true });
+  await startAll("is ready");
+  await a.call("SET", "after the snapshot", "1");
+  await stopTogether();
+  for (const { folder } of all) {
+    renameSync(folder, `${folder}.current`);
+    renameSync(`${folder}.snapshot`, folder);
+  }
+  await startAll("Strongroom 1.");
+  await prints(a, "health", "etcd may have been restored");
+  await expect(a.callOnce("GET", "after the snapshot")).rejects.toThrow();
+  await stopTogether();
+  for (const { folder } of all) {
+    rmSync(folder, { recursive: true });
+    renameSync(`${folder}.current`, folder);
+  }
+  await startAll("is ready");
+  expect(await a.call("GET", "after the snapshot")).toBe("1");
 });
 
 test("doctor: it names the machines that are down, and the remedy", { timeout }, async () => {

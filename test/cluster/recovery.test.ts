@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { until } from "../../src/platform/testing/wait.ts";
 import { EtcdCluster } from "../support/etcd.ts";
-import { untilReady } from "../support/program.ts";
-import { type Ended, freePort, runProgram, Server } from "../support/server.ts";
+import { startProgram, untilReady } from "../support/program.ts";
+import { type Ended, freePort, runProgram, Server, temporaryFolder } from "../support/server.ts";
 
 async function count(server: Server, times: number): Promise<unknown> {
   const client = await server.client();
@@ -71,4 +71,28 @@ test("recovery: from a single node to a cluster, through a restored etcd, and ba
   await need(copy.run("cluster", "detach"), 0, /log index \d+/);
   expect(await count(await copy.start(), 1)).toBe(151);
   await Promise.all([a.stop(), copy.stop(), etcd.stop()]);
+});
+
+test("restore: each mistake on the way into a cluster is named at its own step", async () => {
+  const etcd = await EtcdCluster.start();
+  const backup = ["--backup", temporaryFolder()];
+  const original = await new Server({ password: "one", flags: backup }).start();
+  await count(original, 3);
+  await original.stop();
+  const settings = [...backup, "--etcd", etcd.endpoints[0]];
+  const flags = [...settings, "--peer-port", String(await freePort())];
+  const copy = new Server({ kek: original.kek, password: "two", flags });
+  await need(copy.run("backup", "restore", ...settings), 0, "run `strongroom cluster attach");
+  await need(copy.run("cluster", "attach", ...settings), 0, "cluster recover");
+  await need(copy.refused(), 1, "RESTORE_SETTINGS_DIFFER");
+
+  copy.flags = [...flags, "--prefer-settings", "startup"];
+  await copy.spawn();
+  await copy.untilPrinted("is WAITING");
+  const words = ["cluster", "recover", "--nodes", "1", "--data-dir", copy.dataDir];
+  const recovery = startProgram([...words, "--state-dir", copy.stateDir]);
+  await recovery.untilPrinted("the log is closed");
+  await copy.kill();
+  await need(recovery.exit(), 1, "RECOVERY_INTERRUPTED");
+  await etcd.stop();
 });

@@ -72,9 +72,9 @@ export function predatesStart({ node }: BackupReplica, { content }: ReadRecord):
 }
 
 /**
- * Stops the log if the group itself has backed up entries that an external etcd no longer has. To
- * a node that was down since before them, such an etcd looks intact. A recovery starts a new
- * generation, so the writes that it has given up do not count.
+ * Stops the log if the group itself has backed up entries that etcd no longer has. To a node that
+ * was down since before them, or has been restored along with it, such an etcd looks intact. A
+ * recovery starts a new generation, so the writes that it has given up do not count.
  * @throws LOG_LOST if it has stopped the log; LOG_UNREACHABLE, DESTINATION_*, KEK_*.
  */
 export async function stopIfLogRestored(
@@ -83,7 +83,7 @@ export async function stopIfLogRestored(
   match: TimelineMatch,
 ): Promise<void> {
   const { cluster, keeper } = replica.node;
-  if (cluster === null || cluster.machine !== undefined || match.kind !== "diverged") return;
+  if (cluster === null || match.kind !== "diverged") return;
   const { newerHead } = match;
   if (newerHead === undefined || !predatesStart(replica, newerHead)) return;
   const author = await orUnreadable(readAuthor(reader, newerHead));

@@ -144,7 +144,7 @@ export async function requireOwnHead(replica: BackupReplica): Promise<boolean> {
 
 /**
  * For a node that has become the leader at startup. If its machine is the only voter, an old copy
- * of that machine has a quorum by itself, so it is checked like a single node. An external etcd
+ * of that machine has a quorum by itself, so it is checked like a single node. Any other etcd
  * may be an old copy too.
  * @throws BACKUP_AHEAD; LOG_LOST, after which the node waits; DESTINATION_*.
  */
@@ -152,14 +152,14 @@ export async function requireCurrentLog(replica: BackupReplica): Promise<void> {
   const { node } = replica;
   const file = node.cluster?.machine?.file;
   const isSoleVoter = file?.state === "member" && file.voters.length <= 1;
-  if ((file !== undefined && !isSoleVoter) || node.options.backupNewTimeline) return;
+  if ((file !== undefined && file.state !== "member") || node.options.backupNewTimeline) return;
   await check(node, async (objects, signal) => {
     const reader = { objects, signal, primitives: node.primitives, keks: node.kekSet.keks };
     const match = await matchTimeline(replica, reader, groupOf(node));
     if (!isSoleVoter) return stopIfLogRestored(replica, reader, match);
     if (match.kind === "diverged" && match.reason.code === "BACKUP_AHEAD") throw match.reason;
   }).catch((error) => {
-    // The writer repeats the check of an external etcd, so an election or an outage is no failure.
+    // The writer repeats the check of such an etcd, so an election or an outage is no failure.
     if (isSoleVoter || !isStrongroomError(error) || error.code === "LOG_LOST") throw error;
   });
 }
@@ -192,7 +192,8 @@ export async function requireNoSuccessor(replica: BackupReplica): Promise<void> 
   });
   const reason = successor === null ? null : await giveWayTo(replica, successor, "starting");
   if (reason === null) return;
-  throw reason.code === "BACKUP_SUPERSEDED" ? new StrongroomError("LOG_LOST") : reason;
+  if (reason.code !== "BACKUP_SUPERSEDED") throw reason;
+  throw new StrongroomError("LOG_LOST", reason.detail);
 }
 
 /** For a cluster member, which may become the writer at any time. @throws DESTINATION_*. */

@@ -377,6 +377,12 @@ export const peerErrors = {
       "start the node with the --group of its data; to add this machine to another group, move " +
       "the directory aside, run `strongroom forget`, and start the node again",
   },
+  DATA_DIR_NESTED: {
+    retryable: false,
+    what: "a database cannot be created inside the data directory of another one",
+    kept: "nothing was changed",
+    todo: "choose a directory outside it",
+  },
   DATA_DIR_OF_MEMBER: {
     retryable: false,
     what: "the data directory belongs to a cluster member, whose log is in etcd",

@@ -147,6 +147,13 @@ function ownCuts({ options, settings }: Session, all: readonly Cut[]): readonly 
 function adviceFor(session: Session, restored: readonly RestoredGroup[], isCluster: boolean) {
   const origin = { options: session.options, environment: session.context.environment };
   const start = commandLine(origin, ["serve", "--data-dir", restored[0].dataDir]);
+  if (!isCluster && session.settings.etcd.length > 0) {
+    const attach = commandLine(origin, ["cluster", "attach", "--data-dir", restored[0].dataDir]);
+    return [
+      "Without --cluster, this is the data of a single node, but the settings name an etcd.",
+      `To use it with an etcd, run ${attach}. Otherwise, start it without those settings.`,
+    ];
+  }
   if (!isCluster)
     return [
       start.startsWith("`sudo") ? "Start the service." : `Start it with ${start}.`,

@@ -6,7 +6,7 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { type Command, Option } from "commander";
-import { StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { positionAt } from "../../control/positions.ts";
 import type { RecoveryNode, RecoveryProgress } from "../../replica/api/recovery-api.ts";
 import { print } from "../admin/print.ts";
@@ -128,7 +128,12 @@ async function recover({ context, stop, parts }: RecoverDeps, options: Options):
   };
   stop.catchSignals();
   for (let shown = ""; stop.reason === null; await delay(pauseMs)) {
-    const step: unknown = await client.recoverLog(request);
+    const step: unknown = await client.recoverLog(request).catch((error) => {
+      // These errors describe a single step, but an earlier one has closed the log.
+      const isGone = isStrongroomError(error, "ADMIN_NOT_RUNNING", "ADMIN_OUTCOME_UNKNOWN");
+      if (shown === "" || !isGone) throw error;
+      throw new StrongroomError("RECOVERY_INTERRUPTED", "the node no longer responds: see its log");
+    });
     const progress = step as RecoveryProgress;
     if (!["closed", "positions", "starting"].includes(progress.phase))
       return conclude(context, options, progress, end?.index ?? 0);

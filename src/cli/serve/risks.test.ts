@@ -85,6 +85,7 @@ test("risks: connections, keys and backups are reported, unless they are accepte
     [{}, { hasAuditRules: true }, "short-audit-log serious"],
     [{ "audit-keep": 400 * dayMs }, { hasAuditRules: true }, ""],
     [{}, { backup: undefined }, "no-backup advisory"],
+    [{ backup: "s3://bucket/path" }, { backup: undefined }, ""],
     [{}, { backup: { drillMs: nowMs - 91 * dayMs } }, "no-drill advisory"],
     [{}, keyring({}, { kekIds: ["a"] }), "single-kek advisory"],
     [{}, keyring(old), "old-key advisory"],

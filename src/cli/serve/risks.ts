@@ -325,7 +325,8 @@ function backupRisks(settings: Settings, { backup, nowMs }: RiskFacts): Found {
       what: "--backup-new-timeline is set, so the next start would accept lost or outdated data",
       todo: "remove the setting, which is meant for a single start, and restart the node",
     },
-    backup === undefined && {
+    // A node that waits for a recovery has no status of its backup.
+    (backup ?? settings.backup) === undefined && {
       name: "no-backup",
       level: "advisory",
       what: "there is no backup",

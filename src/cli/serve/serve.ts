@@ -98,6 +98,8 @@ export interface ServeParts<Node extends ServedNode> {
     audit: Audit,
     hooks: StartHooks,
   ): Promise<Node>;
+  /** Throws what `listen` would throw only after the recovery for which the node is waiting. */
+  readonly checkWaiting?: (node: Node, settings: Settings) => Promise<void>;
   listen(node: Node, settings: Settings, hooks: ListenHooks): Promise<Listening>;
   /** Calls `reload` for each SIGHUP. Without it, settings cannot change while the node runs. */
   readonly onHangup?: (reload: () => void) => void;
@@ -244,6 +246,7 @@ async function start<Node extends ServedNode>(
   const isStopping = () => request.stop.reason !== null;
   admin.attach({ backend: node, listens, isStopping, commands, queues, redis, risks });
   if (status.state === "waiting") {
+    await parts.checkWaiting?.(node, settings);
     // The recovery that the node is waiting for needs a valid certificate on the admin port.
     reload.begin(certificates);
     closers.push(() => reload.end());

@@ -50,6 +50,8 @@ export class Waiting {
   settledIn: string | null = null;
   /** `LogCondition.since`, as last read. */
   logSince = 0;
+  /** Why this process has stopped the log, if it has. */
+  lossCause = "";
   private readonly replica: Replica;
   private readonly log: ClusterLog;
   private readonly parts: ClusterParts;
@@ -185,7 +187,8 @@ export class Waiting {
 
   private lost(): StrongroomError {
     const stuck = this.stuck === null ? "" : `, and cannot apply the next: ${this.stuck.message}`;
-    return new StrongroomError("LOG_LOST", this.held + stuck);
+    const cause = this.lossCause === "" ? "" : `${this.lossCause}; `;
+    return new StrongroomError("LOG_LOST", cause + this.held + stuck);
   }
 
   private forked(cause: string): StrongroomError {

@@ -5,13 +5,18 @@
  * as well as one left by a killed restore.
  * @module
  */
-
-import { dirname, isAbsolute, join, resolve } from "node:path";
+import { dirname, isAbsolute, resolve } from "node:path";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
 import { whereUsable } from "../../platform/disk/path-errors.ts";
 import { placeOf, systemVolumes } from "../../platform/volumes/volumes.ts";
-import { folders, isStandby, markUsed, ofVolumes } from "../../replica/api/data-directory.ts";
+import {
+  enclosingDataDir,
+  folders,
+  isStandby,
+  markUsed,
+  ofVolumes,
+} from "../../replica/api/data-directory.ts";
 import { type DirectoryLock, lockDirectory } from "../directory-lock.ts";
 
 export const markerOf = (path: string): string => `${path}/${folders.restoring}`;
@@ -45,15 +50,11 @@ export function requireNotPlanted(disk: Disk, path: string): void {
  * @throws RESTORE_TARGET_UNSAFE.
  */
 export function requireOutsideDatabases(disk: Disk, path: string, backup: string | null): void {
-  const has = (place: string, name: string) => disk.status(join(place, name))?.kind;
-  const isDataDir = (place: string): boolean =>
-    disk.status(place)?.kind === "directory" &&
-    has(place, folders.lock) === "file" &&
-    has(place, folders.store) === "directory";
   const real = disk.realPath(path);
-  for (let place = real; place !== dirname(place); place = dirname(place))
-    if (place === backup || (place !== real && isDataDir(place)))
-      throw new StrongroomError("RESTORE_TARGET_UNSAFE", `${path} must be outside ${place}`);
+  const isInBackup = backup !== null && `${real}/`.startsWith(`${backup}/`);
+  const place = isInBackup ? backup : enclosingDataDir(disk, real);
+  if (place !== null)
+    throw new StrongroomError("RESTORE_TARGET_UNSAFE", `${path} must be outside ${place}`);
 }
 
 /**

@@ -194,7 +194,7 @@ async function restoredEtcd() {
 test("restored etcd: a node that is behind the backup waits for one that is not", async () => {
   const { objects, start } = await restoredEtcd();
   const old = await start("old");
-  expect(old.node.status().state).toBe("waiting");
+  expect(old.node.status().writesRefused).toMatch(/LOG_LOST.*etcd may have been restored/);
   await expect(recover(old, {})).rejects.toThrow("RECOVERY_BACKUP_AHEAD");
   const newest = await start("new");
   // The old node has registered a session, so the operator has to name the history.

@@ -2,6 +2,7 @@
  * Names of the files and directories inside the data directory. They contain no user data.
  * @module
  */
+import { dirname, join } from "node:path";
 import type { GroupId } from "../../base/brand.ts";
 import type { Disk } from "../../base/ports.ts";
 import { isDiskFull } from "../../formats/files/batch-file.ts";
@@ -64,6 +65,18 @@ export function holdsData(disk: Disk, dataDir: string): boolean {
   const filled = (name: string): boolean => disk.list(`${dataDir}/${name}`).length > 0;
   const keyringFile = `${dataDir}/encryption/keys.json`;
   return filled(folders.log) || filled(folders.store) || disk.status(keyringFile) !== null;
+}
+
+/** The data directory that contains this path, or null. */
+export function enclosingDataDir(disk: Disk, path: string): string | null {
+  const kindOf = (...parts: string[]) => disk.status(join(...parts))?.kind;
+  const isDataDir = (place: string): boolean =>
+    kindOf(place) === "directory" &&
+    kindOf(place, folders.lock) === "file" &&
+    kindOf(place, folders.store) === "directory";
+  for (let place = dirname(disk.realPath(path)); place !== dirname(place); place = dirname(place))
+    if (isDataDir(place)) return place;
+  return null;
 }
 
 /**

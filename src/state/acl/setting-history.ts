@@ -199,6 +199,11 @@ export class SettingHistory {
     return this.rows.has(restoredRow);
   }
 
+  /** True until a node has recorded its start with the restored data. */
+  get isFreshlyRestored(): boolean {
+    return this.isRestored && ![...this.rows.keys()].some((name) => name.startsWith(startRows));
+  }
+
   /** The starts of the original's nodes say nothing about a restored copy, whatever its id. */
   restoring(): RowChange[] {
     const starts = [...this.rows.keys()].filter(

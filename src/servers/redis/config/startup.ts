@@ -67,6 +67,14 @@ function labelsOf(decisions: readonly Decision[]): string[] {
   return more > 0 ? [...labels.slice(0, labelsMax), `${more} more`] : labels;
 }
 
+/** Changes nothing. @throws RESTORE_SETTINGS_DIFFER, CONFIG_INVALID. */
+export function decideStart(node: StartingNode, options: StartupOptions): Decision[] {
+  const decisions = new StartupPlan(node, options).decide();
+  const conflicts = decisions.filter(({ verdict }) => verdict === "conflict");
+  if (conflicts.length === 0) return decisions;
+  throw new StrongroomError("RESTORE_SETTINGS_DIFFER", labelsOf(conflicts).join(", "));
+}
+
 export class StartupSettings {
   private readonly node: StartupNode;
   private readonly options: StartupOptions;
@@ -86,11 +94,8 @@ export class StartupSettings {
     this.node = node;
     this.options = options;
     this.hooks = hooks;
-    this.decisions = new StartupPlan(node, options).decide();
+    this.decisions = decideStart(node, options);
     this.current = this.decisions;
-    const conflicts = this.decisions.filter(({ verdict }) => verdict === "conflict");
-    if (conflicts.length > 0)
-      throw new StrongroomError("RESTORE_SETTINGS_DIFFER", labelsOf(conflicts).join(", "));
   }
 
   private get users() {
