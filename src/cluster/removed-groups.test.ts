@@ -48,7 +48,7 @@ test("removed groups: a node exits, and does not start, once the mark is confirm
   await expect(clusters[1].open("g1")).rejects.toThrow("GROUP_REMOVED");
 });
 
-test("removed groups: an empty node without a sender names the mark, but keeps waiting", async () => {
+test("removed groups: an empty node names the mark while it waits for a sender", async () => {
   const { nodes, clusters } = await new TestGroups().open();
   onTestFinished(() => closeAll(nodes));
   const [, cluster] = clusters;

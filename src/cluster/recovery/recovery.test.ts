@@ -5,13 +5,17 @@
 // @module-tag slow
 import { expect, onTestFinished, test, vi } from "vitest";
 import { openPair } from "../../key-management/testing/group.ts";
-import { fresh, type TestNode } from "../../node/testing/harness.ts";
+import { convertDirectory } from "../../node/open.ts";
+import { removeTree } from "../../node/restore/new-directory.ts";
+import { copy } from "../../node/testing/folders.ts";
+import { fresh, provideKek, smallOptions, type TestNode } from "../../node/testing/harness.ts";
 import { systemClock } from "../../platform/process/clock.ts";
 import { systemScheduler } from "../../platform/process/scheduler.ts";
+import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { until } from "../../platform/testing/wait.ts";
 import { Flusher } from "../../replica/flush/flusher.ts";
 import { SharedStorage } from "../../storage/log/testing/shared-log.ts";
-import { inStep, leaderOf, recover, TestCluster } from "../testing/nodes.ts";
+import { inStep, leaderOf, recover, TestCluster, untilWaiting } from "../testing/nodes.ts";
 import { awaitDocument } from "./founding.ts";
 import { Waiting } from "./waiting.ts";
 
@@ -61,8 +65,8 @@ test("recovery: a move after a kill is refused, and its advice keeps all writes"
   await (await leaderOf([await old.open("a")])).node.close();
   // One complete store is enough.
   const cluster = withNewEtcd(old);
-  const [a, b] = [closing(await cluster.start("a")), closing(await cluster.start("b"))];
-  await recover(b, { nodes: 2 });
+  const a = closing(await cluster.start("a"));
+  await recover(closing(await cluster.start("b")), { nodes: 2 });
   await a.node.joined;
   expect(await a.run("get", "k")).toBe("$2\r\n50\r\n");
 });
@@ -72,11 +76,29 @@ test("recovery: writes that were given up are no objection to the next one", asy
   const first = await cluster.start("a");
   await recover(first, { acceptsOlder: true });
   await first.node.joined;
+  await cluster.storage.connect().recovery.close();
+  await untilWaiting([first], "LOG_LOST");
+  expect((await recover(first, {})).phase).toBe("done");
   await first.node.close();
   // Node b has missed that recovery, and still remembers the writes.
   const next = withNewEtcd(cluster);
-  const [a] = [closing(await next.start("a")), closing(await next.start("b"))];
+  const a = closing(await next.start("a"));
+  closing(await next.start("b"));
   expect((await recover(a, { nodes: 2 })).phase).toBe("done");
+});
+
+test("recovery: the writes of another copy at the same path are no objection", async () => {
+  const cluster = withNewEtcd(await killedAfterWrites());
+  const own = cluster.disks.get("a") as MemoryDisk;
+  const disk = new MemoryDisk();
+  copy(own, "/data", "/data", disk);
+  for (const how of ["detach", "attach"] as const) {
+    provideKek();
+    await convertDirectory(how, smallOptions, { disk });
+  }
+  removeTree(own, "/data");
+  copy(disk, "/data", "/data", own);
+  expect((await recover(closing(await cluster.start("a")), {})).phase).toBe("done");
 });
 
 test("recovery: a node that is ahead of the log stops the outdated leader", async () => {
