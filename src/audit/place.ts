@@ -5,7 +5,7 @@
  */
 import { dirname, join } from "node:path";
 import { StrongroomError } from "../base/errors.ts";
-import type { Disk } from "../base/ports.ts";
+import type { Disk, Volumes } from "../base/ports.ts";
 import { AuditLog, type AuditLogOptions } from "./log.ts";
 import type { Volume } from "./volume.ts";
 
@@ -24,6 +24,7 @@ interface AuditPlace {
 interface OpeningOptions extends Omit<AuditLogOptions, "path" | "volume"> {
   /** Only for the start. */
   readonly disk: Disk;
+  readonly volumes: Pick<Volumes, "locate">;
   volumeAt(path: string): Volume;
 }
 
@@ -41,10 +42,10 @@ function unusable({ file }: AuditPlace, why: string, cause?: unknown): Strongroo
 /**
  * Opens the audit log of a node.
  * @returns null if it is off.
- * @throws AUDIT_LOG_UNUSABLE, STATE_DIR_UNUSABLE.
+ * @throws AUDIT_LOG_UNUSABLE, STATE_DIR_UNUSABLE, VOLUME_STALLED.
  */
 export async function openAuditLog(
-  { disk, volumeAt, ...options }: OpeningOptions,
+  { disk, volumes, volumeAt, ...options }: OpeningOptions,
   place: AuditPlace,
 ): Promise<AuditLog | null> {
   const { dataDir, stateDir, file } = place;
@@ -52,17 +53,17 @@ export async function openAuditLog(
   if (file === undefined && stateDir === "") throw unusable(place, "no home directory");
   const given = auditPathOf(stateDir, file);
   try {
-    const path = disk.realPath(given);
+    // The blocking calls below follow only if the volume has just responded.
+    const { path } = await volumes.locate(given);
     if (`${path}/`.startsWith(join(disk.realPath(dataDir), "/")))
       throw unusable(place, `${given} is in the data directory`);
     disk.makeDirectory(dirname(path));
     const found = disk.status(path);
     if (found !== null && found.kind !== "file")
       throw unusable(place, `${given} is not a regular file`);
-    const volume = volumeAt(path);
-    const log = new AuditLog({ ...options, path, volume });
+    const log = new AuditLog({ ...options, path, volume: volumeAt(path) });
     await log.open().catch(async (error) => {
-      await volume.close();
+      await log.close();
       throw error;
     });
     return log;

@@ -16,8 +16,10 @@ import { systemRandom } from "../platform/crypto/random.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
 import { systemClock } from "../platform/process/clock.ts";
 import { systemScheduler } from "../platform/process/scheduler.ts";
+import { systemVolumes } from "../platform/volumes/volumes.ts";
 import type { Client } from "../replica/api/engine-api.ts";
 import { AccessAudit, type Accessor, type Way } from "../servers/redis/access-audit.ts";
+import { CommandAccess } from "../state/acl/access.ts";
 import type { UserDirectory } from "../state/acl/directory.ts";
 import { accessOf } from "../state/acl/refusal.ts";
 import type { Args } from "../state/commands/args.ts";
@@ -44,7 +46,7 @@ export function openAudit({ keepMs, hasWorker, ...place }: AuditOptions): Promis
     process.emitWarning(`the audit log cannot be written: ${codeOf(error)}`);
   const narrowed = (): void => process.emitWarning(`Strongroom: ${narrowedText}`);
   const ports = { disk, clock: systemClock, random: systemRandom, scheduler: systemScheduler };
-  return openAuditLog({ ...ports, volumeAt, failed, narrowed }, place);
+  return openAuditLog({ ...ports, volumes: systemVolumes, volumeAt, failed, narrowed }, place);
 }
 
 /** @throws AUDIT_LOG_UNAVAILABLE, AUDIT_LOG_UNREADABLE. */
@@ -69,8 +71,11 @@ export async function whoTouched(
 interface UserAudit extends Required<Pick<Client, "runsQueued" | "ranInScript" | "denied">> {
   called(spec: CommandSpec, args: Args, db: number): void;
   forbidden(spec: CommandSpec, args: Args, db: number): void;
+  watched(args: Args, db: number): void;
 }
 
+const keys = { first: 1, last: -1, step: 1 };
+const watch = { name: "watch", access: new CommandAccess("watch", false, { keys }), spec: null };
 const cachedUsersMax = 10_000;
 
 export class CallAudit {
@@ -110,6 +115,7 @@ export class CallAudit {
     };
     return {
       called: (spec, args, db) => note(known, spec, args, db, "direct"),
+      watched: (args, db) => this.access.called(known, watch, args, db),
       runsQueued({ spec, args, db }) {
         if (spec !== null) note(known, spec, args, db, "direct");
       },

@@ -205,6 +205,7 @@ export class LibraryClient implements Client {
     if (names.length === 0) throw new ReplyError(arityText("watch"));
     return this.alone(() => {
       if (user !== null) this.server.check(user, { ...this.server.find("watch", names), db });
+      this.calls.of(user).watched(Args.from(names), db);
       const tokens: WatchToken[] = [];
       for (const key of names) {
         const token = this.node.engine.watch(db, key);

@@ -5,19 +5,22 @@
  * docs/formats/audit.md.
  * @module
  */
-import type { AccessSource, TaggedPattern } from "../audit/access/rule-lines.ts";
+import type { RuleScope } from "../audit/access/findings.ts";
+import type { AccessSource } from "../audit/access/rule-lines.ts";
 import { allNodesOf } from "../replica/api/all-nodes.ts";
 import type { ClusterView } from "../replica/api/peer-api.ts";
 import type { Replica } from "../replica/replica.ts";
-import { reads, writes } from "../state/acl/access.ts";
+import { reads, readsAndWrites, writes } from "../state/acl/access.ts";
 import { type AuditRules, rulePrefix, selects } from "../state/acl/audit-rules.ts";
+import { KeyPattern } from "../state/acl/patterns.ts";
 
 const tag = Buffer.alloc(8);
+const prefixBytesMax = 64;
 
 export class NodeAccessSource implements AccessSource {
   readonly #current: () => Replica;
   readonly #cluster: ClusterView | null;
-  #tagged: { readonly rules: AuditRules; readonly patterns: TaggedPattern[] } | null = null;
+  #tagged: { readonly rules: AuditRules; readonly patterns: RuleScope[] } | null = null;
 
   /** @param current - A member replaces its replica when it reopens its data. */
   constructor(current: () => Replica, cluster: ClusterView | null) {
@@ -33,24 +36,38 @@ export class NodeAccessSource implements AccessSource {
     return mac && tag.toString("hex");
   }
 
-  patterns(): readonly TaggedPattern[] | null {
+  #scopeOf(users: string, keys: KeyPattern, isPresent: boolean): RuleScope | null {
+    const text = Buffer.from(`${rulePrefix}${users} ${keys.rule}`, "latin1");
+    const tag = this.tagOf(text, 0, text.length);
+    const kinds = { reads: (keys.allows & reads) !== 0, writes: (keys.allows & writes) !== 0 };
+    return tag === null ? null : { tag, users, ...kinds, isPresent };
+  }
+
+  patterns(): readonly RuleScope[] | null {
     const rules = this.#current().engine.users.auditRules;
     if (this.#tagged?.rules === rules) return this.#tagged.patterns;
-    const patterns: TaggedPattern[] = [];
-    for (const { users, keys } of rules.patterns) {
-      const text = Buffer.from(`${rulePrefix}${users.text} ${keys.rule}`, "latin1");
-      const tag = this.tagOf(text, 0, text.length);
-      if (tag === null) return null;
-      patterns.push({
-        tag,
-        users: users.text,
-        reads: (keys.allows & reads) !== 0,
-        writes: (keys.allows & writes) !== 0,
-        selects: (key) => selects(keys, key, 0, key.length),
-      });
-    }
+    const patterns = rules.patterns.map(({ users, keys }) => this.#scopeOf(users.text, keys, true));
+    if (!patterns.every((one) => one !== null)) return null;
     this.#tagged = { rules, patterns };
     return patterns;
+  }
+
+  scopesOf(key: Buffer): RuleScope[] {
+    const { patterns } = this.#current().engine.users.auditRules;
+    const name = key.toString("latin1", 0, prefixBytesMax);
+    const texts = [
+      name,
+      ...Array.from({ length: name.length + 1 }, (_, n) => `${name.slice(0, n)}*`),
+    ];
+    const likely = texts.flatMap((text) =>
+      [readsAndWrites, reads, writes].map((allows) => new KeyPattern(text, allows)),
+    );
+    const scopeOf = (users: string, keys: KeyPattern, isPresent: boolean) =>
+      (selects(keys, key, 0, key.length) && this.#scopeOf(users, keys, isPresent)) || [];
+    return [
+      ...patterns.flatMap(({ users, keys }) => scopeOf(users.text, keys, true)),
+      ...likely.flatMap((keys) => scopeOf("*", keys, false)),
+    ];
   }
 
   nodeIds(): string[] {

@@ -94,6 +94,12 @@ test("audit: while its volume hangs, the node serves, names it, and stops cleanl
   expect((await server.stop()).status).toBe(0);
 });
 
+test("audit: a volume that hangs at the start is named", { tags: "fuse" }, async () => {
+  const { volume, prefix } = hangingVolume();
+  const server = new Server({ prefix, flags: ["--audit-log", `${volume}/audit.jsonl`] });
+  await expect(server.start()).rejects.toThrow(`the volume of ${volume}/audit.jsonl`);
+});
+
 test("library: accesses and denials are recorded, with and without `as`", async () => {
   const folder = temporaryFolder();
   writeKek(join(folder, "kek"));
@@ -108,6 +114,7 @@ test("library: accesses and denials are recorded, with and without `as`", async 
   await db.execute("SET", key, "card");
   await db.transaction([["STRLEN", key]]);
   await db.as("direct").execute("GET", key);
+  await db.as("direct").watch(key);
   await db.as("multi").transaction([["APPEND", key, "!"]]);
   await db.as("script").execute("EVAL_RO", script, 0, key);
   await db.as("script").execute("EVAL", script.replace("GET", "GETDEL"), 0, key);
@@ -125,6 +132,7 @@ test("library: accesses and denials are recorded, with and without `as`", async 
     " read dump denied",
     "blocked write blpop ok",
     "direct read get ok",
+    "direct read watch ok",
     "eve read get denied",
     "eve write del denied",
     "multi write append ok",

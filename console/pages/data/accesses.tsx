@@ -15,7 +15,7 @@ import { time } from "../../ui/format.ts";
 import { Badge, Banner } from "../../ui/layout.tsx";
 import { Loaded } from "../../ui/states.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
-import { type Bytes, shortened, toArray } from "./bytes.ts";
+import { type Bytes, shortened, toArray, utf8 } from "./bytes.ts";
 
 const auditService = clientOf(AuditService);
 const dayMs = 86_400_000;
@@ -32,7 +32,7 @@ async function search(name: Bytes, days: number, options: CallOptions) {
   const searchNode = (nodeId: string) => async (cursor: string) => {
     const request = { nodeId, key: toArray(name), sinceMs, cursor };
     const page = await auditService.searchAuditLog(request, options);
-    isSelected ||= (page.query?.scopes.length ?? 0) > 0;
+    isSelected ||= page.query?.scopes.some(({ isPresent }) => isPresent) === true;
     return page;
   };
   const explain = (error: unknown): string => problemOf(error).what;
@@ -42,7 +42,7 @@ async function search(name: Bytes, days: number, options: CallOptions) {
 }
 
 const columns: Column<AuditAccess>[] = [
-  { title: "User", cell: ({ user }) => <bdi>{shortened(user, 80) || "–"}</bdi> },
+  { title: "User", cell: ({ user }) => <bdi>{shortened(utf8(user), 80) || "–"}</bdi> },
   { title: "From", cell: ({ from }) => from || "–" },
   { title: "Command", cell: ({ command, access }) => `${command} (${access})` },
   { title: "Database", cell: ({ db }) => db || "–" },

@@ -6,6 +6,7 @@
  */
 import {
   type Access,
+  accessWindowMs,
   type Finding,
   type FindingKind,
   Findings,
@@ -46,6 +47,7 @@ const isFault = {
   unwritten: true,
   missing: true,
   unverified: true,
+  unsigned: false,
   "former-node": false,
   "log-begins": false,
   "no-rule": false,
@@ -57,12 +59,45 @@ const isFault = {
 
 const neverRecorded =
   "The audit log never records SQS messages, PUBLISH, expiry, eviction, or commands that work on " +
-  "files, such as import, export and restore. A subscription or a blocked command is recorded " +
-  "only when it begins.";
+  "files, such as import, export and restore. A blocked command, or a subscription in the " +
+  "library, is recorded only when it begins.";
 
 const iso = (ms: number): string => new Date(ms).toISOString();
 const during = ({ fromMs, toMs }: Period): string => `From ${iso(fromMs)} to ${iso(toMs)}`;
 const byTime = (one: Period, other: Period): number => one.fromMs - other.fromMs;
+
+/** The authentic lines of a node from one start to its stop. */
+interface Run extends Period {
+  readonly nodeId: string;
+  readonly run: string;
+  readonly lastSeq: number;
+  /** The time of the line before the first hole, or null. */
+  readonly holeAfterMs: number | null;
+}
+
+/** @param ranges - Its findings of the kind `run`, oldest first. They may overlap. */
+function runOf(ranges: readonly Finding[]): Run {
+  const bySeq = ranges
+    .map(({ text, toMs }) => ({ toMs, seqs: text.split("-").map(Number) }))
+    .sort((one, other) => one.seqs[0] - other.seqs[0]);
+  let [lastSeq] = bySeq[0].seqs;
+  let toMs = 0;
+  let holeAfterMs: number | null = null;
+  for (const range of bySeq) {
+    if (range.seqs[0] > lastSeq + 1) holeAfterMs ??= toMs;
+    lastSeq = Math.max(lastSeq, range.seqs[1]);
+    toMs = Math.max(toMs, range.toMs);
+  }
+  const [{ nodeId, run, fromMs }] = ranges;
+  return { nodeId, run, fromMs, toMs, lastSeq, holeAfterMs };
+}
+
+/** True if a run has its first line, and its predecessor the last line that it had confirmed. */
+function follows(start: Finding | undefined, runs: readonly Run[]): boolean {
+  if (start === undefined) return false;
+  const [id, seq] = start.text.split(" ");
+  return ["", "none"].includes(id) || runs.some((one) => one.run === id && one.lastSeq >= +seq);
+}
 
 /** A part of a node's history. Its kind is null if everything was recorded. */
 interface Stretch extends Period {
@@ -73,7 +108,7 @@ interface Stretch extends Period {
 const stopped = { kind: "stopped", text: "was stopped, or ran without this audit log" } as const;
 const crashed = {
   kind: "unclean-stop",
-  text: "stopped uncleanly, which loses up to 5 seconds of accesses",
+  text: "stopped uncleanly, or could not write its log, so its accesses are unknown",
 } as const;
 
 /** @param states - The run's findings of the kind `rules`, oldest first. */
@@ -84,7 +119,7 @@ function stretchesOf(run: Period, states: readonly Finding[]): Stretch[] {
     const period = { fromMs, toMs: all.at(n + 1)?.fromMs ?? run.toMs };
     if (text === fullScope) return { kind: null, text, ...period };
     if (text !== "") return { kind: "partial-rule", text: `recorded only ${text}`, ...period };
-    return { kind: "no-rule", text: "had none of the present rules for this key", ...period };
+    return { kind: "no-rule", text: "had no rule that is known to select this key", ...period };
   });
 }
 
@@ -141,7 +176,8 @@ export class AuditInquiry {
       if (problem !== null) this.limit("not-searched", nodeId, `was NOT SEARCHED: ${problem}`);
     this.explainFindings(all);
     const marks = Map.groupBy([...all("start"), ...all("end"), ...all("rules")], ({ run }) => run);
-    for (const runs of Map.groupBy(all("run"), ({ nodeId }) => nodeId).values())
+    const allRuns = [...Map.groupBy(all("run"), ({ run }) => run).values()].map(runOf);
+    for (const runs of Map.groupBy(allRuns, ({ nodeId }) => nodeId).values())
       this.explainRuns(
         runs,
         (run, kind) => marks.get(run)?.filter((one) => one.kind === kind) ?? [],
@@ -172,13 +208,12 @@ export class AuditInquiry {
       this.limit(
         "not-searched",
         nodeId,
-        `could not read ${text}; decompress it or use --file`.trim(),
+        `could not read ${text}; decompress it, or correct its permissions`,
       );
     for (const { nodeId } of all("unwritten"))
       this.limit("unwritten", nodeId, "cannot write its newest events; see `strongroom health`");
-    // The lines may be from any time after that, so `sinceMs` cannot rule them out.
-    for (const { nodeId, fromMs } of all("missing"))
-      this.limit("missing", nodeId, `has MISSING OR CHANGED lines after ${iso(fromMs)}`);
+    for (const { nodeId } of all("unsigned"))
+      this.limit("unsigned", nodeId, "signs no lines, because the database is not encrypted");
     const unverified =
       "has lines that are NOT VERIFIED. They are unsigned, forged, or from before a restore, in " +
       "which case --public-key can add the earlier audit key";
@@ -192,21 +227,23 @@ export class AuditInquiry {
   }
 
   /** @param runs - Those of one node, oldest first. */
-  private explainRuns(runs: Finding[], marksOf: (run: string, kind: FindingKind) => Finding[]) {
+  private explainRuns(runs: Run[], marksOf: (run: string, kind: FindingKind) => Finding[]) {
     const [{ nodeId, fromMs: beginMs }] = runs;
     if (beginMs > this.sinceMs)
       this.limit("log-begins", nodeId, `has no log from before ${iso(beginMs)}`);
-    const known = new Set(["", "none", ...runs.map(({ run }) => run)]);
     const stretches: Stretch[] = [];
     for (const [n, run] of runs.entries()) {
+      if (run.holeAfterMs !== null)
+        this.limit("missing", nodeId, `has MISSING OR CHANGED lines after ${iso(run.holeAfterMs)}`);
       const [start] = marksOf(run.run, "start");
-      if (n > 0 && run.fromMs >= this.sinceMs && (start === undefined || !known.has(start.text)))
-        this.limit("missing", nodeId, `has MISSING lines before ${iso(run.fromMs)}`);
+      if (n > 0 && run.fromMs >= this.sinceMs && !follows(start, runs))
+        this.limit("missing", nodeId, `has MISSING OR CHANGED lines before ${iso(run.fromMs)}`);
       stretches.push(...stretchesOf(run, marksOf(run.run, "rules")));
       const next = runs.at(n + 1);
       const hasEnded = marksOf(run.run, "end").length > 0;
+      const fromMs = hasEnded ? run.toMs : run.toMs - accessWindowMs;
       if (next !== undefined)
-        stretches.push({ ...(hasEnded ? stopped : crashed), fromMs: run.toMs, toMs: next.fromMs });
+        stretches.push({ ...(hasEnded ? stopped : crashed), fromMs, toMs: next.fromMs });
       else if (!hasEnded && !this.problems.has(nodeId))
         this.limit("unclean-stop", nodeId, `has no log from after ${iso(run.toMs)}`);
     }

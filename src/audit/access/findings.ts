@@ -5,6 +5,9 @@
  * @module
  */
 
+/** The longest time for which an access exists only in memory, if the volume works. */
+export const accessWindowMs = 5000;
+
 /** What one key pattern of a rule records. */
 export interface RuleScope {
   readonly tag: string;
@@ -12,6 +15,8 @@ export interface RuleScope {
   readonly users: string;
   readonly reads: boolean;
   readonly writes: boolean;
+  /** False for a pattern that a rule may have had earlier. */
+  readonly isPresent: boolean;
 }
 
 /** Stands for a key in the logs of one or more groups. */
@@ -19,7 +24,7 @@ export interface KeyQuery {
   /** The lines of other databases are skipped. */
   readonly clusterIds: readonly string[];
   readonly keyTags: readonly string[];
-  /** The present patterns that select the key. */
+  /** Patterns that select the key. */
   readonly scopes: readonly RuleScope[];
   /** The keys whose signatures are trusted. */
   readonly publicKeys: readonly string[];
@@ -27,12 +32,13 @@ export interface KeyQuery {
 
 /**
  * - `access`: commands that named the key. `possible`: commands that may have reached it.
- * - `run`: the lines of a run. `start`: its first signed line, with its predecessor as `text`.
- *   `end`: its last line, after a clean stop.
+ * - `run`: consecutive lines of a run, with their numbers as `text`, such as `7-19`.
+ * - `start`: a run's first signed line. `text` has its predecessor, and the number of a line that
+ *   the predecessor has certainly written. `end`: a run's last line, after a clean stop.
  * - `rules`: patterns that were in effect. `text` says what they recorded for the key.
  * - `member`: the node belonged to the cluster.
  * - `gap`: the node dropped events. `unwritten`: it has events that it cannot write at present.
- * - `missing`: lines were removed or changed. `unverified`: no trusted signature covers the lines.
+ * - `unverified`: no trusted signature covers the lines. `unsigned`: the database has no keys.
  * - `unreadable`: the file in `text` was skipped.
  */
 export type FindingKind =
@@ -45,7 +51,7 @@ export type FindingKind =
   | "member"
   | "gap"
   | "unwritten"
-  | "missing"
+  | "unsigned"
   | "unverified"
   | "unreadable";
 

@@ -5,13 +5,13 @@
  *
  * Hazard: a user could fill the buffer or the table first, in order to read unnoticed. While there
  * is no room, rows keep counting, and only the tags of further keys are lost. While there are too
- * many rows, new ones give up the command and then the address, but keep the user.
+ * many rows, new ones give up the command and then the address, but keep the user. Denials need no
+ * permission, so each user has a small allowance of rows and tags for them. While the volume is
+ * almost full, that applies to all accesses.
  * @module
  */
 import type { AccessRow, AuditEvent } from "../event.ts";
 
-/** The longest time for which an access exists only in memory, if the volume works. */
-export const accessWindowMs = 5000;
 /** A line must fit on a page of the console. */
 const tagsPerLine = 1000;
 export const tagsMax = 32_768;
@@ -19,6 +19,7 @@ export const tagsMax = 32_768;
 export const exactRowsMax = 1024;
 /** There can be a few rows for each of 10,000 users. */
 const rowsMax = 65_536;
+export const allowanceMax = { rows: 16, tags: 256 };
 /** A longer name is not remembered, so its tag may be repeated. */
 const nameBytesMax = 256;
 
@@ -26,10 +27,15 @@ interface Outlet {
   /** Null while the keys are closed. */
   tagOf(buffer: Buffer, start: number, end: number): string | null;
   hasRoom(): boolean;
+  /** True while the volume is almost full. */
+  isShort(): boolean;
   write(event: AuditEvent, timeMs: number, more: object): void;
   /** Counts an access for which there is not even a row. */
   lose(): void;
 }
+
+/** What a user has left until the rows are next written. */
+type Allowance = typeof allowanceMax;
 
 class Row implements AccessRow {
   isOpen = true;
@@ -44,8 +50,10 @@ class Row implements AccessRow {
   private lastCall = -1;
   private readonly names = new Set<string>();
   private readonly owner: AccessRows;
+  private readonly allowance: Allowance | null;
 
-  constructor(owner: AccessRows, event: AuditEvent) {
+  constructor(owner: AccessRows, event: AuditEvent, allowance: Allowance | null) {
+    this.allowance = allowance;
     this.owner = owner;
     this.event = event;
   }
@@ -57,7 +65,8 @@ class Row implements AccessRow {
     this.untilMs = nowMs;
     const name = end - start > nameBytesMax ? undefined : buffer?.toString("latin1", start, end);
     if (name !== undefined && this.names.has(name)) return;
-    const tag = buffer === null ? null : this.owner.takeTag(buffer, start, end);
+    const isAllowed = buffer !== null && (this.allowance === null || this.allowance.tags-- > 0);
+    const tag = isAllowed ? this.owner.takeTag(buffer, start, end) : null;
     if (tag === null) this.unnamed++;
     else this.tags.push(tag);
     if (tag !== null && name !== undefined) this.names.add(name);
@@ -65,14 +74,17 @@ class Row implements AccessRow {
   }
 }
 
-/** The event with fewer fields, for when there are already this many rows. */
-function coarser({ event, code, user, from, detail }: AuditEvent, rows: number): AuditEvent {
+/** The event with fewer fields, for when there are too many rows. */
+function coarser(
+  { event, code, user, from, detail }: AuditEvent,
+  keepsAddress: boolean,
+): AuditEvent {
   return {
     event,
     what: "several",
     ...(code !== undefined && { code }),
     ...(user !== undefined && { user }),
-    from: rows < 2 * exactRowsMax && from !== undefined ? from : "several",
+    from: keepsAddress && from !== undefined ? from : "several",
     detail: { access: detail?.access ?? "any" },
   };
 }
@@ -80,6 +92,7 @@ function coarser({ event, code, user, from, detail }: AuditEvent, rows: number):
 export class AccessRows {
   private readonly outlet: Outlet;
   private readonly rows = new Map<string, Row>();
+  private readonly allowances = new Map<string | undefined, Allowance>();
   private tagCount = 0;
 
   constructor(outlet: Outlet) {
@@ -96,15 +109,25 @@ export class AccessRows {
 
   rowOf(exact: AuditEvent): AccessRow {
     const { rows } = this;
-    const isKept = rows.size < exactRowsMax || rows.has(JSON.stringify(exact));
-    const event = isKept ? exact : coarser(exact, rows.size);
+    const allowance = this.allowanceFor(exact);
+    const mayAdd = (allowance?.rows ?? 1) > 0;
+    const isKept = (mayAdd && rows.size < exactRowsMax) || rows.has(JSON.stringify(exact));
+    const event = isKept ? exact : coarser(exact, mayAdd && rows.size < 2 * exactRowsMax);
     const key = JSON.stringify(event);
     const known = rows.get(key);
     if (known !== undefined) return known;
     if (rows.size >= rowsMax) return { isOpen: false, add: () => this.outlet.lose() };
-    const row = new Row(this, event);
+    if (allowance !== null) allowance.rows--;
+    const row = new Row(this, event, allowance);
     rows.set(key, row);
     return row;
+  }
+
+  private allowanceFor({ code, user }: AuditEvent): Allowance | null {
+    if (code === undefined && !this.outlet.isShort()) return null;
+    const allowance = this.allowances.get(user) ?? { ...allowanceMax };
+    this.allowances.set(user, allowance);
+    return allowance;
   }
 
   takeTag(buffer: Buffer, start: number, end: number): string | null {
@@ -128,6 +151,7 @@ export class AccessRows {
         });
     }
     this.rows.clear();
+    this.allowances.clear();
     this.tagCount = 0;
   }
 }

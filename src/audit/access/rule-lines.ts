@@ -3,32 +3,30 @@
  * can tell "nobody touched the key" from "nobody was recording".
  *
  * Invariant: a pattern that a line lists has been in effect from that line's `since` until the next
- * such line of the run. A removal is therefore written at once, however briefly it lasts. An
- * addition waits for the next tick, so that changing a rule over and over cannot flood the log.
+ * such line of the run. A removal is therefore written at once, however briefly it lasts. So that
+ * changing a rule over and over cannot flood the log, an addition waits for the next tick, and a
+ * second removal before it is written as the removal of all patterns.
  * @module
  */
 import type { AuditEvent } from "../event.ts";
 import type { RuleScope } from "./findings.ts";
-
-/** One key pattern of a rule. The pattern is confidential, so a tag stands for it. */
-export interface TaggedPattern extends RuleScope {
-  selects(key: Buffer): boolean;
-}
 
 /** What an open node provides for the records of access. */
 export interface AccessSource {
   /** The keyed hash that stands for a key's name. Null while the keys are closed. */
   tagOf(buffer: Buffer, start: number, end: number): string | null;
   /** Null while the keys are closed. */
-  patterns(): readonly TaggedPattern[] | null;
+  patterns(): readonly RuleScope[] | null;
+  /** The present patterns that select a key, and those that earlier rules may have had. */
+  scopesOf(key: Buffer): readonly RuleScope[];
   /** The ids of the nodes of all groups, whether they are running or not. */
   nodeIds(): readonly string[];
   /** Calls `changed` whenever a rule changes, before the next command runs. */
   watch(changed: () => void): void;
 }
 
-/** Rotation deletes old lines, so the current one is repeated at this interval. */
-export const rulesRepeatMs = 3_600_000;
+/** Rotation deletes old lines, so those about something that lasts are repeated this often. */
+export const repeatMs = 3_600_000;
 /** A line must fit on a page of the console. A search does not rely on further patterns. */
 const listedMax = { patterns: 600, nodes: 400, rules: 20 };
 
@@ -44,7 +42,7 @@ interface Outlet {
   narrowed(count: number): void;
 }
 
-function rulesOf(patterns: readonly TaggedPattern[]): string[] {
+function rulesOf(patterns: readonly RuleScope[]): string[] {
   return [...Map.groupBy(patterns, ({ users }) => users)]
     .slice(0, listedMax.rules)
     .map(([users, own]) => `audit:${users.slice(0, 100)} <${own.length} patterns>`);
@@ -58,6 +56,7 @@ export class RuleLines {
   private nodes = "";
   private sinceMs: number;
   private changedMs: number | null = null;
+  private hasRemoval = false;
   private writtenMs = Number.NEGATIVE_INFINITY;
 
   /** Writes the first line, if there is a rule. No client has been served since `beganMs`. */
@@ -76,20 +75,22 @@ export class RuleLines {
     const removed = this.tags.size - new Set(kept.map(({ tag }) => tag)).size;
     if (removed === 0) return;
     this.outlet.narrowed(removed);
-    this.write(kept, Math.max(nowMs, this.sinceMs + 1), nowMs);
+    this.write(this.hasRemoval ? [] : kept, Math.max(nowMs, this.sinceMs + 1), nowMs);
+    this.hasRemoval = true;
   }
 
   /** Call at intervals. @param isForced - Writes a line even if nothing has changed. */
   update(nowMs: number, isForced = false): void {
     const patterns = this.source.patterns()?.slice(0, listedMax.patterns);
     if (patterns === undefined) return;
+    this.hasRemoval = false;
     const tags = new Set(patterns.map(({ tag }) => tag));
     const isSame = tags.symmetricDifference(this.tags).size === 0;
     // A removal must sort before the addition that has undone it, even within a millisecond.
     if (!isSame) this.write(patterns, Math.max(this.changedMs ?? nowMs, this.sinceMs + 1), nowMs);
     else if (tags.size > 0 && this.nodeIds().join() !== this.nodes)
       this.write(patterns, nowMs, nowMs);
-    else if (isForced || (tags.size > 0 && Math.abs(nowMs - this.writtenMs) >= rulesRepeatMs))
+    else if (isForced || (tags.size > 0 && Math.abs(nowMs - this.writtenMs) >= repeatMs))
       this.write(patterns, this.sinceMs, nowMs);
   }
 
@@ -97,7 +98,7 @@ export class RuleLines {
     return this.source.nodeIds().toSorted().slice(0, listedMax.nodes);
   }
 
-  private write(all: readonly TaggedPattern[], sinceMs: number, nowMs: number): void {
+  private write(all: readonly RuleScope[], sinceMs: number, nowMs: number): void {
     const patterns = all.slice(0, listedMax.patterns);
     const nodes = this.nodeIds();
     const tags = new Set(patterns.map(({ tag }) => tag));

@@ -7,7 +7,7 @@
 import type { Disk } from "../../base/ports.ts";
 import { codeOf } from "../event.ts";
 import { linesBefore } from "../pages.ts";
-import type { IsSigned } from "../run.ts";
+import { checkpointIn, type IsSigned } from "../run.ts";
 import {
   type Access,
   type FindingKind,
@@ -19,7 +19,7 @@ import {
   type SearchPage,
 } from "./findings.ts";
 import { BackwardProof, type ProofState } from "./proof.ts";
-import { rulesRepeatMs } from "./rule-lines.ts";
+import { repeatMs } from "./rule-lines.ts";
 
 export interface Search {
   readonly query: KeyQuery;
@@ -46,16 +46,22 @@ const chunkBytes = 2 ** 20;
 const chunksPerPage = 16;
 const findingsPerPage = 2000;
 const textLengthMax = 200;
+/** Even an unsigned line is longer. */
+const lineLengthMin = 64;
 
 /** The events that are recorded without a rule, and that can expose or delete any key. */
 const general =
   /^command (flush(all|db)|swapdb|monitor|p?sync|sync-end|debug|ft\.drop.*)$|^erasure del/;
+
+/** These commands keep receiving data. A node repeats their lines while they last. */
+const lasting = /^(monitor|p?sync|p?subscribe|client\|tracking)$/;
 
 const textOf = (value: unknown): string =>
   typeof value === "string" || typeof value === "number" ? `${value}`.slice(0, textLengthMax) : "";
 const listOf = (value: unknown): unknown[] => (Array.isArray(value) ? value : []);
 
 function parse(raw: string): Line | null {
+  if (raw.length < lineLengthMin) return null;
   try {
     return JSON.parse(raw);
   } catch {
@@ -64,12 +70,18 @@ function parse(raw: string): Line | null {
   }
 }
 
-function accessOf({ user, from, what, code, detail }: Line, isVerified: boolean): Access {
+/** A user's name has one character per byte, and is usually UTF-8. */
+function nameOf(user: unknown): string {
+  const bytes = Buffer.from(textOf(user), "latin1");
+  return bytes.toString().includes("\ufffd") ? textOf(user) : bytes.toString();
+}
+
+function accessOf({ event, user, from, what, code, detail }: Line, isVerified: boolean): Access {
   return {
-    user: textOf(user),
+    user: nameOf(user),
     from: textOf(from),
     access: textOf(detail?.access) || "any",
-    command: textOf(what),
+    command: event === "erasure" ? event : textOf(what),
     db: textOf(detail?.db),
     result: code === undefined ? "ok" : "denied",
     isVerified,
@@ -88,10 +100,20 @@ function describe(scopes: readonly RuleScope[]): string {
   return parts.includes(fullScope) ? fullScope : parts.sort().join(", ");
 }
 
+/** Lines of a run that follow each other. */
+interface Range {
+  readonly line: Line;
+  first: number;
+  readonly last: number;
+  fromMs: number;
+  toMs: number;
+}
+
 class LineSearch {
   readonly findings = new Findings();
   readonly proof: BackwardProof;
   private readonly search: Search;
+  private readonly ranges = new Map<string, Range>();
 
   constructor(search: Search, isSigned: IsSigned, state: ProofState | undefined) {
     this.search = search;
@@ -104,21 +126,62 @@ class LineSearch {
     return node !== undefined && (nodeId === "" || node === nodeId);
   }
 
-  /** @returns the time of the line, or NaN if it has none. */
+  /** @returns the time of the line, or NaN if it cannot be trusted. */
   add(raw: string): number {
     const line = parse(raw);
     const toMs = Date.parse(textOf(line?.time));
-    if (line === null || Number.isNaN(toMs) || !this.isOwn(line)) return toMs;
-    const verdict = this.proof.check(raw, line as never);
+    if (line === null || Number.isNaN(toMs) || !this.isOwn(line)) return Number.NaN;
+    const { query, sinceMs } = this.search;
+    const isVerified = this.proof.isAuthentic(raw, line as never);
     const at = { fromMs: toMs, toMs };
     const period = { fromMs: Date.parse(textOf(line.since)) || toMs, toMs };
-    this.note("run", line, at);
-    if (verdict === "unverified") this.note("unverified", line, at);
-    if (verdict === "after-hole") this.note("missing", line, at);
-    if (Array.isArray(line.after)) this.note("start", line, at, textOf(line.after[0]));
+    const hasLasted = lasting.test(textOf(line.what)) && toMs >= sinceMs - repeatMs;
+    if (line.event !== "node" && (toMs >= sinceMs || hasLasted))
+      this.addAccess(line, period, isVerified);
+    // A forged line can add an access, but must not make the log look complete.
+    if (!isVerified && query.publicKeys.length > 0) {
+      this.note("unverified", { node: line.node }, at);
+      return Number.NaN;
+    }
+    if (!isVerified) this.note("unsigned", { node: line.node }, at);
+    this.extendRange(line, toMs);
+    if (Array.isArray(line.after))
+      this.note(
+        "start",
+        line,
+        at,
+        `${textOf(line.after[0])} ${checkpointIn(line.after)?.seq ?? 0}`,
+      );
     if (line.event === "node") this.addOfNode(line, period);
-    else if (toMs >= this.search.sinceMs) this.addAccess(line, period, verdict !== "unverified");
     return toMs;
+  }
+
+  private extendRange(line: Line, timeMs: number): void {
+    const seq = Number(textOf(line.seq)) || 0;
+    const known = this.ranges.get(textOf(line.run));
+    if (known !== undefined && seq >= known.first - 1 && seq <= known.last) {
+      known.first = Math.min(known.first, seq);
+      known.fromMs = Math.min(known.fromMs, timeMs);
+      known.toMs = Math.max(known.toMs, timeMs);
+      return;
+    }
+    if (known !== undefined) this.noteRange(known);
+    this.ranges.set(textOf(line.run), {
+      line,
+      first: seq,
+      last: seq,
+      fromMs: timeMs,
+      toMs: timeMs,
+    });
+  }
+
+  private noteRange({ line, first, last, fromMs, toMs }: Range): void {
+    this.note("run", line, { fromMs, toMs }, `${first}-${last}`);
+  }
+
+  /** Call after the last line of a page. */
+  finish(): void {
+    for (const range of this.ranges.values()) this.noteRange(range);
   }
 
   private note(kind: FindingKind, { node, run }: Line, period: Period, text = ""): void {
@@ -170,7 +233,7 @@ export function searchPage(
   const { findings } = lines;
   let { file, before } = cursor;
   // The rules at `sinceMs` are in an earlier line.
-  const oldestMs = search.sinceMs - 2 * rulesRepeatMs;
+  const oldestMs = search.sinceMs - 2 * repeatMs;
   for (let n = 0; n < chunksPerPage && findings.count < findingsPerPage; n++) {
     if (file >= files.length) break;
     let start = 0;
@@ -192,6 +255,7 @@ export function searchPage(
     else if (start === 0) file++;
     if (files[file]?.endsWith(".gz")) break;
   }
+  lines.finish();
   const next: Cursor = { file, before, proof: lines.proof.state };
   return { findings: findings.all, cursor: file < files.length ? JSON.stringify(next) : "" };
 }

@@ -49,7 +49,7 @@ function render(rules: readonly Rule[]): string[] {
 async function change(context: CliContext, keys: string[], options: Options, isAdded: boolean) {
   const { users, only, ...place } = options;
   const client = await auditClientOf(context, place);
-  const { changed } = await client.changeAuditRule({
+  const { changed, hasUsers } = await client.changeAuditRule({
     users: Buffer.from(String(users)),
     keys: keys.map((pattern) => Buffer.from(pattern)),
     reads: isAdded && only !== "writes",
@@ -60,6 +60,9 @@ async function change(context: CliContext, keys: string[], options: Options, isA
   print(context, options, { changed, rules }, () => [
     ...(changed ? [] : [unchanged]),
     ...render(rules),
+    ...(isAdded && !hasUsers
+      ? ["No ACL user matches --users at present. It takes one pattern."]
+      : []),
   ]);
 }
 

@@ -7,7 +7,7 @@
 import { gunzipSync } from "node:zlib";
 import type { Command } from "commander";
 import { readHead } from "../../audit/chain.ts";
-import { rotatedFiles } from "../../audit/pages.ts";
+import { hasOtherCompression, rotatedFiles } from "../../audit/pages.ts";
 import { auditPathOf } from "../../audit/place.ts";
 import { type AuditReport, type AuditText, verifyAudit } from "../../audit/verify.ts";
 import { StrongroomError } from "../../base/errors.ts";
@@ -109,7 +109,7 @@ export function addVerify(audit: Command, context: CliContext, report: (well: bo
       const path = auditPathOf(settings["state-dir"], file ?? settings["audit-log"]);
       // A running node writes the head after its lines.
       const head = readHead(disk, path);
-      const older = rotatedFiles(disk, path);
+      const older = rotatedFiles(disk, path).filter((name) => !hasOtherCompression(name));
       const names = older.length > 0 && disk.status(path) === null ? older : [...older, path];
       const hashes = (options.expect as string[] | undefined) ?? [];
       const hasOlder = older.length > 0 || options.partial === true;

@@ -14,6 +14,7 @@ import { addTarget, type Options } from "../admin/target.ts";
 import { parseSince } from "../backup/time.ts";
 import type { CliContext } from "../context.ts";
 import { publicKeysOf } from "../erase/certificate.ts";
+import { collect } from "../flags.ts";
 import { renderTable } from "../table.ts";
 import { auditClientOf, printable } from "./client.ts";
 
@@ -24,6 +25,7 @@ interface Answer extends AuditAnswer {
   readonly isSelected: boolean;
 }
 
+const invalid = (why: string) => new StrongroomError("CONFIG_INVALID", why);
 const progressMs = 5000;
 const limitsShownMax = 40;
 
@@ -62,16 +64,20 @@ function explain(error: unknown): string {
 }
 
 async function search(context: CliContext, name: string, options: Options): Promise<Answer> {
-  const { since, file = [], publicKey = [], ...place } = options;
+  const { since, hex, file = [], publicKey = [], ...place } = options;
   const sinceMs =
     typeof since === "string" ? parseSince("--since", since, context.clock.nowMs()) : 0;
+  if (sinceMs > context.clock.nowMs()) throw invalid("--since is in the future");
+  if (hex === true && !/^([0-9a-f]{2})*$/i.test(name))
+    throw invalid("--hex needs pairs of hex digits");
+  if (name.includes("\ufffd")) throw invalid("the name of the key is not UTF-8, so use --hex");
   const publicKeys = publicKeysOf(context, publicKey as string[], "status");
   const copies = (file as string[]).map((path) => filesOf(context, path));
   const client = await auditClientOf(context, place);
   const inquiry = new AuditInquiry(sinceMs);
   const queries = new Map<string, KeyQuery>();
   const progress = progressOf(context);
-  const request = { key: Buffer.from(name), sinceMs, publicKeys };
+  const request = { key: Buffer.from(name, hex === true ? "hex" : "utf8"), sinceMs, publicKeys };
   const searchNode = (nodeId: string) => async (cursor: string) => {
     const page = await client.searchAuditLog({ ...request, nodeId, cursor });
     if (page.query !== undefined) queries.set(nodeId, page.query);
@@ -81,12 +87,23 @@ async function search(context: CliContext, name: string, options: Options): Prom
   const { nodeIds } = await client.listAuditNodes({});
   await Promise.all(nodeIds.map((nodeId) => inquiry.readNode(nodeId, searchNode(nodeId), explain)));
   const query = merged([...queries.values()]);
-  for (const files of copies)
+  for (const files of queries.size === 0 ? [] : copies) {
+    let count = 0;
     await inquiry.read((cursor) => {
       progress();
-      return searchPage(context.disk, files, { query, nodeId: "", sinceMs, cursor }, isSigned);
+      const page = searchPage(
+        context.disk,
+        files,
+        { query, nodeId: "", sinceMs, cursor },
+        isSigned,
+      );
+      count += page.findings.length;
+      return page;
     });
-  const isSelected = queries.size === 0 || query.scopes.length > 0;
+    if (count === 0)
+      throw new StrongroomError("AUDIT_LOG_UNREADABLE", `${files[0]} has no line of this database`);
+  }
+  const isSelected = queries.size === 0 || query.scopes.some(({ isPresent }) => isPresent);
   return { ...inquiry.answer(), keyTags: query.keyTags, isSelected };
 }
 
@@ -115,7 +132,9 @@ function render(answer: Answer): string[] {
   const hidden = limits.length - limitsShownMax;
   const others = ["", "These commands may have reached the key without naming it:"];
   return [
-    ...(accesses.length === 0 ? ["No recorded command has named this key."] : tableOf(accesses)),
+    ...(accesses.length === 0
+      ? ["No recorded command has named exactly this key."]
+      : tableOf(accesses)),
     ...(isSelected
       ? []
       : ["No rule selects this key. Add one with `strongroom audit add PATTERN`."]),
@@ -141,10 +160,15 @@ export function addWho(audit: Command, context: CliContext, report: (well: boole
         "of the lines, and lists what it could not see. Exits with status 3 if a log cannot be " +
         "searched or verified.",
     )
-    .argument("<key>", "the name of the key")
+    .argument("<key>", "the exact name of the key")
     .option("--since <time>", "an age such as 30d, or a time such as 2026-12-01T00:00:00Z")
-    .option("--file <path...>", "also search these logs, such as those of removed nodes")
-    .option("--public-key <key...>", "audit keys from before a restore, or files that list them")
+    .option("--file <path>", "also search this log, such as a removed node's; repeatable", collect)
+    .option(
+      "--public-key <key>",
+      "an audit key from before a restore, or a file of them; repeatable",
+      collect,
+    )
+    .option("--hex", "the name of the key is given as hex digits")
     .addHelpText("after", "\nExample:\n  $ strongroom audit who customer:ada --since 30d")
     .action(async (key: string, options: Options) => {
       const answer = await search(context, key, options);

@@ -104,7 +104,7 @@ export async function machineSettings(
   const defaults = { ...flags, bind: isLoopback(host) ? [host] : ["127.0.0.1", host] };
   const settings = read(defaults);
   checkSupported(settings, address);
-  checkAuditFile(context, settings);
+  await checkAuditFile(context, settings);
   checkMemory(settings, memoryBytes(context.disk));
   return { settings, defaults, address, flags, listenHost: await localHostOf(address) };
 }

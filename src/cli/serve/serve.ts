@@ -359,7 +359,7 @@ export async function serve<Node extends ServedNode>(
   for (const directory of restoreModes(directories))
     logger.warn({ directory }, "removed group access, which fsGroup may have added");
   const settings = withKek(context, request);
-  checkAuditFile(context, settings);
+  await checkAuditFile(context, settings);
   for (const warning of warningsOf(settings)) logger.warn(warning);
   const auditLog = await openAudit(context, settings, logger);
   const audit = auditLog ?? noAudit;

@@ -2,16 +2,16 @@
 import { symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { NodeDisk } from "../../platform/disk/disk.ts";
 import { testDirectory } from "../../platform/testing/system-calls.ts";
+import { systemVolumes } from "../../platform/volumes/volumes.ts";
 import { checkAuditFile } from "./audit-file.ts";
 import { resolveSettings } from "./resolve.ts";
 
-function check(log: string, flags: Record<string, string>, environment = {}): void {
+function check(log: string, flags: Record<string, string>, environment = {}): Promise<void> {
   const file = { name: "/etc/node.conf", text: "include /etc/more.conf\n" };
   const include = (name: string) => [{ name, text: "port 7000\n" }];
   const sources = { flags: { ...flags, "audit-log": log }, environment: {}, file, include };
-  checkAuditFile({ disk: new NodeDisk(), environment }, resolveSettings(sources).settings);
+  return checkAuditFile({ volumes: systemVolumes, environment }, resolveSettings(sources).settings);
 }
 
 test.for([
@@ -24,15 +24,17 @@ test.for([
   ["VAULT_CLIENT_KEY", "/a/b", {}, { VAULT_CLIENT_KEY: "/a/b" }],
   ["config", "/etc/node.conf", {}, {}],
   ["config", "/etc/more.conf", {}, {}],
-] as const)("audit log: the file of %s is refused", ([option, log, flags, environment]) => {
-  expect(() => check(log, flags, environment)).toThrow(`audit-log and ${option} name the same`);
-  check(`${log}.log`, flags, environment);
+] as const)("audit log: the file of %s is refused", async ([option, log, flags, environment]) => {
+  await expect(check(log, flags, environment)).rejects.toThrow(
+    `audit-log and ${option} name the same`,
+  );
+  await check(`${log}.log`, flags, environment);
 });
 
-test("audit log: a link to a key is refused, but the operator's own variable is not", () => {
+test("audit log: a link to a key is refused, but the operator's own variable is not", async () => {
   const [key, link] = ["key", "link"].map((name) => join(testDirectory(), name));
   writeFileSync(key, "");
   symlinkSync(key, link);
-  expect(() => check(link, { kek: `file:${key}` })).toThrow("name the same file");
-  check(link, {}, { AUDIT_FILE: link });
+  await expect(check(link, { kek: `file:${key}` })).rejects.toThrow("name the same file");
+  await check(link, {}, { AUDIT_FILE: link });
 });

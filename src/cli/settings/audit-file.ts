@@ -3,15 +3,15 @@
  * lines to that file, which destroys a key.
  * @module
  */
-import { resolve } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
 import { splitSpec } from "../../crypto/kek/spec.ts";
+import { placeOf } from "../../platform/volumes/volumes.ts";
 import type { Setting } from "../../settings/spec.ts";
 import { settingNames, settingTable } from "../../settings/table.ts";
 import type { CliContext } from "../context.ts";
 import type { Settings } from "./resolve.ts";
 
-type Context = Pick<CliContext, "disk" | "environment">;
+type Context = Pick<CliContext, "volumes" | "environment">;
 type NamedFile = readonly [option: string, path: string];
 
 /** The variables that may name secrets and certificates, including those of the clouds' SDKs. */
@@ -34,7 +34,10 @@ function namedFiles(context: Context, settings: Settings): NamedFile[] {
     return isPath && typeof value === "string" ? [[name, value]] : [];
   });
   const ofVariables = Object.entries(context.environment).flatMap(([name, path]): NamedFile[] =>
-    path && fileVariable.test(name) ? [[name, path]] : [],
+    // Other values may be secrets, which an alarm about a hanging path would show.
+    path && fileVariable.test(name) && (path[0] === "/" || name.endsWith("_FILE"))
+      ? [[name, path]]
+      : [],
   );
   // An origin such as `/etc/strongroom.conf:12` also reveals an included file.
   const { path, origins } = settings.file;
@@ -49,20 +52,14 @@ function namedFiles(context: Context, settings: Settings): NamedFile[] {
   ];
 }
 
-/** Follows symbolic links, so call it only before the node has started. @throws CONFIG_INVALID. */
-export function checkAuditFile(context: Context, settings: Settings): void {
+/** Follows symbolic links. @throws CONFIG_INVALID. */
+export async function checkAuditFile(context: Context, settings: Settings): Promise<void> {
   const given = settings["audit-log"];
   if (given === undefined || given === "off") return;
-  const realPath = (path: string): string => {
-    try {
-      return context.disk.realPath(path);
-    } catch {
-      // Whatever opens the file reports why it cannot.
-      return resolve(path);
-    }
-  };
-  const own = realPath(given);
-  const [option] = namedFiles(context, settings).find(([, path]) => realPath(path) === own) ?? [];
+  const named = namedFiles(context, settings);
+  const paths = [given, ...named.map(([, path]) => path)];
+  const [own, ...others] = await Promise.all(paths.map((path) => placeOf(context.volumes, path)));
+  const [option] = named.find((_, n) => others[n].path === own.path) ?? [];
   if (option !== undefined)
     throw new StrongroomError(
       "CONFIG_INVALID",

@@ -107,7 +107,7 @@ export function kekProblems({ keks, keys, removedKekIds }: KeyringInfo): Problem
       isCritical: true,
       what: "no KEK can open all data after a restart",
       todo:
-        "do not stop the node; unless a KEK is only unreachable for now, run keys rewrap --add " +
+        "do not stop the node; unless a KEK is only briefly unreachable, run keys rewrap --add " +
         "with a new one, as in docs/operations/recovery.md",
     });
   return found;

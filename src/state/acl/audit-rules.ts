@@ -29,7 +29,7 @@ export function keyPatternsOf(rule: User): KeyPattern[] {
 }
 
 /** True if the pattern matches the name `buffer[start, end)`. Here, a star matches "" too. */
-export function selects(pattern: KeyPattern, buffer: Buffer, start: number, end: number): boolean {
+export function selects(pattern: NamePattern, buffer: Buffer, start: number, end: number): boolean {
   return pattern.text === "*" || pattern.matches(buffer, start, end);
 }
 
@@ -54,7 +54,7 @@ export class AuditRules {
     let found = this.byUser.get(user);
     if (found === undefined) {
       const name = Buffer.from(user, "latin1");
-      const own = this.patterns.filter(({ users }) => users.matches(name, 0, name.length));
+      const own = this.patterns.filter(({ users }) => selects(users, name, 0, name.length));
       found = own.length === 0 ? null : own.map(({ keys }) => keys);
       if (this.byUser.size >= cachedUsersMax) this.byUser.clear();
       this.byUser.set(user, found);

@@ -57,18 +57,31 @@ test("audit who: changes to the rules for other keys are no limit", async () => 
   await machine.addRule("order:*");
   await machine.addRule("order:*", { reads: false, writes: false });
   expect(kindsOf(await machine.who(key, sinceMs))).toEqual([]);
-  expect(kindsOf(await machine.who("order:1", sinceMs))).toEqual(["no-rule"]);
+  expect(kindsOf(await machine.who("order:1", sinceMs))).toEqual(["no-rule", "no-rule"]);
+});
+
+test("audit who: a prefix that has been replaced still covers its time", async () => {
+  const { machine, sinceMs } = await afterRead();
+  await machine.addRule("cust*");
+  await machine.addRule("customer:*", { reads: false, writes: false });
+  expect(kindsOf(await machine.who(key, sinceMs))).toEqual([]);
 });
 
 test("audit who: changing a rule over and over does not flood the log", {
   tags: "slow",
 }, async () => {
   const { machine } = await afterRead();
-  const before = machine.lines.length;
+  const patterns = Array.from({ length: 100 }, (_, n) => `~p${n}`);
+  await machine.run("root", [["ACL", "SETUSER", "audit:x", ...patterns]]);
+  await pause(600);
+  const count = () => machine.lines.filter(({ what }) => what === "audit-rules").length;
+  const before = count();
+  while (patterns.pop())
+    await machine.run("root", [["ACL", "SETUSER", "audit:x", "resetkeys", ...patterns]]);
   for (let n = 0; n < 200; n++)
     await machine.run("root", ["ACL DELUSER audit:*", "ACL SETUSER audit:* ~customer:*"]);
   await machine.log.confirmRun();
-  expect(machine.lines.length - before).toBeLessThan(40);
+  expect(count() - before).toBeLessThan(10);
 });
 
 test("audit who: stops are reported, and an unclean one as such", async () => {
@@ -120,6 +133,20 @@ const forgeries: Readonly<Record<string, [(lines: string[]) => string[], string[
     (lines) => [...lines, withoutChain(lines.find(isAccess) ?? "").replace('"eve"', '"bob"')],
     ["unverified"],
   ],
+  "a removed line behind a copy of the first one": [
+    (lines) => [...lines.filter((line) => !isAccess(line)), lines[0]],
+    ["missing"],
+  ],
+  "a removed beginning behind a backdated line": [
+    (lines) => {
+      const { sig: _sig, ...rules } = JSON.parse(
+        lines.find((one) => one.includes("ruleTags")) ?? "",
+      );
+      const time = "1999-01-01T00:00:00.000Z";
+      return [JSON.stringify({ ...rules, time, since: time })];
+    },
+    ["log-begins"],
+  ],
   "a repeated line, as after a failed write": [(lines) => [...lines, ...lines.slice(-2)], []],
   "lines that are not JSON objects": [(lines) => [...lines, "{", "null", "7", "[]"], []],
 };
@@ -132,8 +159,12 @@ test.each(Object.keys(forgeries))("audit who: the signatures judge %s", async (n
     rewrite(machine, forge);
     if (isRestarted) await machine.start();
     const answer = await machine.who(key, sinceMs);
-    expect(kindsOf(answer).filter((kind) => kind !== "stopped")).toEqual(kinds);
-    expect(answer.isComplete).toBe(kinds.length === 0);
+    expect(
+      kindsOf(answer)
+        .filter((kind) => kind !== "stopped")
+        .sort(),
+    ).toEqual(kinds);
+    expect(answer.isComplete).toBe(kinds.every((kind) => kind === "log-begins"));
     expect(answer.accesses.filter(({ user, isVerified }) => user !== "eve" && isVerified)).toEqual(
       [],
     );
@@ -176,7 +207,18 @@ test("audit who: rotated and compressed files are searched", async () => {
     ["ada write del ok", "eve read get ok"],
     [],
   ]);
-  disk.replaceFile(`${path}.2.gz`, Buffer.from("not gzip"));
+  // The node's own rotation does not move the files of logrotate.
+  disk.rename(`${path}.1`, `${path}.3`);
+  disk.replaceFile(
+    `${path}.0`,
+    Buffer.from(`{"time":"1999-01-01T00:00:00Z","a":"${"x".repeat(99)}"}\n`),
+  );
+  expect((await machine.who(key, sinceMs)).limits).toEqual([]);
+  for (const bytes of [Buffer.from("not gzip"), gzipSync(Buffer.alloc(2 ** 20, "\n"))]) {
+    disk.replaceFile(`${path}.2.gz`, bytes);
+    expect(kindsOf(await machine.who(key, sinceMs))).toEqual(["not-searched", "log-begins"]);
+  }
+  disk.rename(`${path}.2.gz`, `${path}.2.xz`);
   expect(kindsOf(await machine.who(key, sinceMs))).toEqual(["not-searched", "log-begins"]);
 });
 
@@ -218,7 +260,7 @@ test("audit who: a node that has left is named, unless its log is given", async 
   await inquiry.readNode("node-a", async () => ({ findings: members, cursor: "" }), String);
   expect(inquiry.answer().limits).toMatchObject([{ kind: "former-node", nodeId: "node-b" }]);
   await inquiry.read(() => ({
-    findings: [{ ...fact, kind: "run", nodeId: "node-b" }],
+    findings: [{ ...fact, kind: "run", nodeId: "node-b", text: "1-1" }],
     cursor: "",
   }));
   expect(kindsOf(inquiry.answer())).not.toContain("former-node");

@@ -4,12 +4,13 @@
 // @module-tag slow
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
-import { exactRowsMax, tagsMax } from "../../../audit/access/rows.ts";
+import { allowanceMax, exactRowsMax, tagsMax } from "../../../audit/access/rows.ts";
 import { hangMs } from "../../../audit/file.ts";
 import { fileBytesMax, oldFilesMax } from "../../../audit/volume.ts";
 import { pause, until } from "../../../platform/testing/wait.ts";
 import { loadUsers } from "../../redis/config/saved-users.ts";
 import type { TableEntry } from "../../redis/context.ts";
+import { slowLog } from "../data/activity.ts";
 import { AuditedMachine, brief, kindsOf, path } from "./testing/machine.ts";
 
 const key = "customer:ada";
@@ -39,7 +40,8 @@ const exceptions = [
 /** These are recorded even without a rule, in lines of their own. */
 const alwaysRecorded = ["debug", "monitor", "psync", "sync"];
 
-function mustBeRecorded({ name, subcommands }: TableEntry): boolean {
+function mustBeRecorded({ name, subcommands, spec, access }: TableEntry): boolean {
+  if (spec?.audited !== undefined && !access.hasKeys) return false;
   if (subcommands !== null || name.endsWith("|help") || alwaysRecorded.includes(name)) return false;
   return exceptions.includes(name) || !withoutAccess.has(name.split("|")[0]);
 }
@@ -223,7 +225,7 @@ test("audit: a hanging volume stops no client, hides no user, and lets the node 
   await machine.stop();
 });
 
-test("audit: accesses do not fill a volume, and are written once it has room", async () => {
+test("audit: accesses do not fill a volume, and neither do other events", async () => {
   const machine = Object.assign(new AuditedMachine(), { keepMs: 86_400_000 });
   const { disk } = machine;
   const young = `${(await audited()).text}`;
@@ -238,9 +240,58 @@ test("audit: accesses do not fill a volume, and are written once it has room", a
   expect([machine.log.measures.problem, machine.log.measures.lost]).toEqual(["almost-full", 0]);
   expect(disk.freeBytes("/")).toBeGreaterThan(0);
   await machine.run("eve", [`GET ${key}`]);
+  expect(brief((await machine.who(key)).accesses)).toContain("eve read get ok");
+  for (let n = 0; n < 400; n++) {
+    machine.log.note({ event: "admin", what: `${n}${"x".repeat(10_000)}` });
+    await pause(100);
+  }
+  expect(machine.log.measures.problem).toBe("unwritable");
+  expect(disk.freeBytes("/")).toBeGreaterThan(2 ** 20);
   disk.capacityBytes *= 4;
   await until(() => machine.log.measures.problem === null);
-  expect(brief((await machine.who(key)).possible)).toContain("eve read get ok");
+});
+
+test("audit: a user without permissions can neither flood the log nor hide a denial", async () => {
+  const machine = await audited();
+  const before = machine.text.length;
+  const many = Array.from({ length: 100 }, (_, n) => `COPY customer:x y DB ${n}`);
+  await machine.run("nobody", [manyKeys(0), manyKeys(tagsMax), ...many], "-@all");
+  for (let n = 0; n < 4 * allowanceMax.rows; n++)
+    await machine.run("nobody", ["GET customer:x"], undefined, `10.2.0.${n}`);
+  await machine.run("eve", [`GET ${key}`], "-@all");
+  const answer = await machine.who(key);
+  expect(brief(answer.accesses)).toEqual(["eve read get denied"]);
+  expect(brief(answer.possible)).toContain("nobody read mget denied");
+  expect(machine.text.length - before).toBeLessThan(64_000);
+});
+
+test("audit: a star selects the user and the key with an empty name", async () => {
+  const machine = await audited("*");
+  await machine.run("", [["GET", ""]]);
+  expect(brief((await machine.who("")).accesses)).toEqual([" read get ok"]);
+});
+
+test("audit: whatever keeps receiving data is found long after it began", async () => {
+  const machine = await new AuditedMachine().start();
+  await (await machine.connect("watcher")).send([["MONITOR"]]);
+  await (await machine.connect("listener")).send([["PSUBSCRIBE", "__keyspace*"]]);
+  const ended = await machine.connect("ended");
+  await ended.send([["MONITOR"]]);
+  await machine.addRule("customer:*");
+  await pause(2000);
+  ended.end();
+  await pause(2.5 * 3_600_000);
+  const { possible } = await machine.who(key, Date.now() - 1000);
+  expect(brief(possible)).toEqual(["listener any psubscribe ok", "watcher any monitor ok"]);
+});
+
+test("audit: the console's slow log counts as SLOWLOG GET if it shows arguments", async () => {
+  const machine = await audited();
+  await machine.connect("ada");
+  const user = machine.redis.users.get("ada") ?? null;
+  slowLog(machine.redis, { isOperator: true, user: null, address: "10.0.0.1:1" });
+  slowLog(machine.redis, { isOperator: false, user, address: "10.0.0.1:1" });
+  expect(brief((await machine.who(key)).possible)).toEqual(["ada any slowlog|get ok"]);
 });
 
 test("audit: a log within its bound records accesses on an almost full volume", async () => {
@@ -261,6 +312,8 @@ test("audit rules: an operator changes only the key patterns of a disabled user"
   await machine.addRule("*");
   await machine.addRule("order:*");
   await machine.addRule("*", { reads: false, writes: false });
+  await machine.addRule("customer:*", { reads: false });
+  expect(machine.warnings).toEqual([1]);
   expect(await listed()).toEqual(["customer:*", "order:*"]);
   expect(String(users.get("audit:*"))).toMatch(/^off .*-@all$/);
   await users.set("audit:reader", ["on", ">secret", "~report:*", "+get"]);

@@ -45,10 +45,12 @@ function changed(before: User | undefined, change: RuleChange): User | null {
   if (before !== undefined && !isAuditRule(before))
     throw refused(`an ACL user who can log in is named ${rulePrefix}${change.users}; rename it`);
   const allows = (change.reads ? reads : 0) | (change.writes ? writes : 0);
-  const kept = (before ? keyPatternsOf(before) : []).filter(
-    (one) => !change.keys.includes(one.text),
-  );
-  const added = allows === 0 ? [] : change.keys.map((text) => new KeyPattern(text, allows));
+  const present = before === undefined ? [] : keyPatternsOf(before);
+  const kept = present.filter(({ text }) => !change.keys.includes(text));
+  // Adding never records less than before.
+  const widened = (text: string): number =>
+    present.reduce((all, one) => all | (one.text === text ? one.allows : 0), allows);
+  const added = allows === 0 ? [] : change.keys.map((text) => new KeyPattern(text, widened(text)));
   const rules = new Set([...kept, ...added].map(({ rule }) => rule).sort());
   if (rules.size > patternsMax) throw refused(`a rule can have ${patternsMax} key patterns`);
   const user = before?.copy({ openChannels: false }) ?? new User(rulePrefix + change.users);

@@ -11,6 +11,8 @@ import { isPublicKey } from "../../../crypto/signature.ts";
 import type { AuditService } from "../../../proto/strongroom/admin/v1/audit_pb.ts";
 import { allNodesOf } from "../../../replica/api/all-nodes.ts";
 import { definePeerCall, type PeerCall } from "../../../replica/api/peer-call.ts";
+import { isAuditRule, selects } from "../../../state/acl/audit-rules.ts";
+import { NamePattern } from "../../../state/acl/patterns.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import { subjectOfChange } from "../../redis/audit.ts";
 import { awaitFollowers } from "../../redis/config/group.ts";
@@ -144,7 +146,11 @@ export function auditHandlers(
           note(context, { subject, detail: { ...detail, group } });
           changed = true;
         }
-      return { changed };
+      const pattern = new NamePattern(change.users);
+      const names = backend.engine.users.all
+        .filter((user) => !isAuditRule(user))
+        .map(({ name }) => Buffer.from(name, "latin1"));
+      return { changed, hasUsers: names.some((name) => selects(pattern, name, 0, name.length)) };
     }),
     listAuditNodes: handler(async () => ({ nodeIds: await nodes.ids() })),
     searchAuditLog: handler(async ({ nodeId, key, sinceMs, publicKeys, cursor }, context) => {

@@ -5,10 +5,12 @@
  */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { placeOf } from "../../../audit/event.ts";
 import type { AuditLog } from "../../../audit/log.ts";
 import type * as proto from "../../../proto/strongroom/admin/v1/data_pb.ts";
 import { selectorRules } from "../../../state/acl/describe.ts";
 import type { Selector } from "../../../state/acl/selector.ts";
+import { Args } from "../../../state/commands/args.ts";
 import { flagsOf, memoryOf, secondsSince } from "../../redis/client-info.ts";
 import type { ClientConnection, SlowEntry } from "../../redis/context.ts";
 import type { RedisServer } from "../../redis/server/server.ts";
@@ -64,6 +66,12 @@ export function slowLog(
   actor: Actor,
 ): MessageInitShape<typeof proto.GetSlowLogResponseSchema> {
   const hasArguments = readsAllKeys(admit(server.users, actor, "slowlog|get"));
+  const entry = server.table.byName("slowlog|get");
+  const accessor = {
+    userName: actor.user?.name ?? "",
+    remoteHost: placeOf(actor.address).from ?? "",
+  };
+  if (hasArguments && entry !== null) server.access.called(accessor, entry, new Args(), 0);
   const describe = ({ id, unixSeconds, usec, args, address }: SlowEntry) => {
     // Only names from the command table are shown to all callers.
     const container = server.table.byName(server.table.renames.originalOf(args[0].toLowerCase()));

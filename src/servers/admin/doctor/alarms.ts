@@ -68,7 +68,7 @@ const auditProblems = {
     todo: "repair that volume. Clients are not affected, but the node can buffer only 17 MiB",
   }),
   "almost-full": (path: string) => ({
-    what: `the volume of ${path} is almost full, so the audit log holds back accesses to data`,
+    what: `the volume of ${path} is almost full, so the audit log omits keys, and may stop`,
     todo: "enlarge the volume, archive the oldest audit files, or shorten --audit-keep",
   }),
 };
