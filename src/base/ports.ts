@@ -299,7 +299,7 @@ export interface FileContents {
 }
 
 export interface ReadOptions {
-  /** A larger file is not read, and yields no bytes. Default: no limit. */
+  /** A larger file is not read, and yields no bytes. By default, over 64 MiB is EFBIG. */
   readonly bytesMax?: number;
   /** Neither waits for a pipe or a device, nor reads it. */
   readonly isRegularOnly?: boolean;

@@ -10,6 +10,8 @@ import { ownGroups } from "../disk/secret-file.ts";
 import type { CallControl } from "./control.ts";
 
 const { O_RDONLY, O_NONBLOCK, O_NOCTTY, O_DIRECTORY } = fs.constants;
+/** A read cannot be cancelled, so a device such as /dev/zero would otherwise fill the memory. */
+const fileBytesMax = 64 << 20;
 
 export const codeOf = (error: unknown): string => String(Object(error).code);
 
@@ -65,7 +67,7 @@ function readAll(fd: number, expectedBytes: number, bytesMax: number): Buffer {
 
 /** The status comes from the descriptor, because another file could take the name at any time. */
 export function readFile(path: string, options: ReadOptions = {}): FileContents {
-  const { bytesMax = Number.POSITIVE_INFINITY, isRegularOnly = false } = options;
+  const { bytesMax = fileBytesMax + 1, isRegularOnly = false } = options;
   // O_NONBLOCK prevents the open from blocking on a pipe without a writer.
   using file = openFile(path, O_RDONLY | O_NOCTTY | (isRegularOnly ? O_NONBLOCK : 0));
   const found = fs.fstatSync(file.fd);
@@ -77,7 +79,12 @@ export function readFile(path: string, options: ReadOptions = {}): FileContents 
     bytes: found.size,
   };
   const isSkipped = found.size > bytesMax || (isRegularOnly && !status.regular);
-  return { status, bytes: readAll(file.fd, found.size, isSkipped ? 0 : bytesMax) };
+  const bytes = readAll(file.fd, found.size, isSkipped ? 0 : bytesMax);
+  if (options.bytesMax !== undefined || Math.max(found.size, bytes.length) <= fileBytesMax)
+    return { status, bytes };
+  bytes.fill(0);
+  const details = { code: "EFBIG", syscall: "read", path };
+  throw Object.assign(new Error(`EFBIG: the file is larger than 64 MiB, read '${path}'`), details);
 }
 
 export const blockingFiles: BlockingFiles = {
