@@ -99,3 +99,18 @@ test("side volumes: a node serves while more of them hang than libuv has threads
   await server.untilPrinted("all acknowledged writes are on disk");
   expect((await server.process?.exit())?.status).toBe(0);
 });
+
+test("side volumes: the token of an AWS web identity stops only the backup", async () => {
+  const token = join(temporaryFolder(), "token");
+  execFileSync("mkfifo", [token]);
+  const environment = {
+    AWS_WEB_IDENTITY_TOKEN_FILE: token,
+    AWS_ROLE_ARN: "arn:aws:iam::123456789012:role/node",
+    AWS_REGION: "us-east-1",
+  };
+  const flags = ["--backup", "s3://bucket/path", "--backup-endpoint", "http://127.0.0.1:1"];
+  const server = await new Server({ flags, environment }).start();
+  await until(async () => (await server.run("health")).output.includes(token));
+  expect(await (await server.client()).call("SET", "a", "b")).toBe("OK");
+  expect((await server.stop()).status).toBe(0);
+});

@@ -241,7 +241,7 @@ export class AuditInquiry {
       stretches.push(...stretchesOf(run, marksOf(run.run, "rules")));
       const next = runs.at(n + 1);
       const hasEnded = marksOf(run.run, "end").length > 0;
-      const fromMs = hasEnded ? run.toMs : run.toMs - accessWindowMs;
+      const fromMs = hasEnded ? run.toMs : Math.max(run.fromMs, run.toMs - accessWindowMs);
       if (next !== undefined)
         stretches.push({ ...(hasEnded ? stopped : crashed), fromMs, toMs: next.fromMs });
       else if (!hasEnded && !this.problems.has(nodeId))

@@ -6,7 +6,8 @@
  */
 
 import { join } from "node:path";
-import type { BlockingFiles } from "../../base/ports.ts";
+import { isStrongroomError } from "../../base/errors.ts";
+import type { BlockingFiles, Volumes } from "../../base/ports.ts";
 import { type Environment, readVariable } from "../process/variables.ts";
 
 /** Each field is null if it is not set. */
@@ -78,4 +79,19 @@ export function awsSettings(
     s3Endpoint: ignoresEndpoints?.toLowerCase() === "true" ? null : endpoint,
     s3Addressing: setting("s3.addressing_style"),
   };
+}
+
+/**
+ * The SDK reads the token of a web identity with a blocking call whenever it renews its
+ * credentials. Call this before each request, so that the volume has just responded.
+ * @throws VOLUME_STALLED. The SDK reports any other problem with the file.
+ */
+export async function probeWebIdentity(environment: Environment, volumes: Volumes): Promise<void> {
+  const path = readVariable(environment, ["AWS_WEB_IDENTITY_TOKEN_FILE"]);
+  if (path === null) return;
+  try {
+    (await volumes.read(path)).bytes.fill(0);
+  } catch (error) {
+    if (isStrongroomError(error, "VOLUME_STALLED")) throw error;
+  }
 }

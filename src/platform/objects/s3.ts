@@ -5,14 +5,17 @@
  * ListObjectsV2, ListObjectVersions, DeleteObject.
  * @module
  */
+
 import type { Readable } from "node:stream";
 import type { PutObjectRequest, S3Client } from "@aws-sdk/client-s3";
-import { StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { md5Of } from "../crypto/md5.ts";
 import { type AgentOptions, httpAgent, httpsAgent } from "../net/agents.ts";
+import { probeWebIdentity } from "../net/aws-settings.ts";
 import { proxyProblem } from "../net/proxy.ts";
 import { isUntrusted } from "../net/trust.ts";
 import { loadSdk } from "../process/sdks.ts";
+import { systemVolumes } from "../volumes/volumes.ts";
 import {
   assertName,
   type CallOptions,
@@ -272,6 +275,8 @@ export class S3Objects implements ObjectStore {
     return within({ ...options, url: what, ms }, async (signal) => {
       this.#loaded ??= load(this.#at);
       try {
+        const { credentials, connection } = this.#at;
+        if (credentials === null) await probeWebIdentity(connection.environment, systemVolumes);
         return await work(await this.#loaded, signal);
       } catch (error) {
         throw failureOf(error, what);
@@ -282,6 +287,8 @@ export class S3Objects implements ObjectStore {
 
 /** The service's own message is omitted, because it may quote a credential. */
 function failureOf(error: unknown, what: string): StrongroomError {
+  if (isStrongroomError(error, "VOLUME_STALLED"))
+    return new StrongroomError("DESTINATION_UNREACHABLE", error.detail, { cause: error });
   if (error instanceof StrongroomError) return error;
   const ofProxy = proxyProblem(error);
   if (ofProxy !== null)

@@ -9,7 +9,7 @@
 import type { KMSClient } from "@aws-sdk/client-kms";
 import { StrongroomError } from "../../../base/errors.ts";
 import { httpsAgent } from "../../../platform/net/agents.ts";
-import { awsSettings } from "../../../platform/net/aws-settings.ts";
+import { awsSettings, probeWebIdentity } from "../../../platform/net/aws-settings.ts";
 import { loadSdk } from "../../../platform/process/sdks.ts";
 import { authoritiesAt } from "../authorities.ts";
 import type { KekDeps } from "../deps.ts";
@@ -17,7 +17,7 @@ import { connectionFailure, safeErrorText, statusFailure, unknownFailure } from 
 import type { KekProvider } from "../provider.ts";
 import { type KmsOperation, Lazy, RemoteKek, type RemoteKms } from "../remote.ts";
 import type { Attempt, Failure } from "../retry.ts";
-import { takeSecret, withKekFiles } from "../secrets.ts";
+import { takeSecret, unavailableIfStalled, withKekFiles } from "../secrets.ts";
 import { type AwsSpec, parseAwsSpec } from "./spec.ts";
 
 const contextName = "strongroom";
@@ -47,7 +47,7 @@ class AwsKms implements RemoteKms {
   }
 
   async examine({ signal }: Attempt): Promise<void> {
-    const { sdk, client } = await this.#loaded.get();
+    const { sdk, client } = await this.#client();
     const command = new sdk.DescribeKeyCommand({ KeyId: this.#spec.arn });
     const { KeyMetadata: key } = await client.send(command, { abortSignal: signal });
     if (key?.KeySpec !== "SYMMETRIC_DEFAULT" || key.KeyUsage !== "ENCRYPT_DECRYPT")
@@ -60,7 +60,7 @@ class AwsKms implements RemoteKms {
   }
 
   async wrap(dek: Uint8Array, binding: Uint8Array, { signal }: Attempt): Promise<Uint8Array> {
-    const { sdk, client } = await this.#loaded.get();
+    const { sdk, client } = await this.#client();
     const command = new sdk.EncryptCommand({
       KeyId: this.#spec.arn,
       Plaintext: dek,
@@ -72,7 +72,7 @@ class AwsKms implements RemoteKms {
   }
 
   async unwrap(wrapped: Uint8Array, binding: Uint8Array, { signal }: Attempt): Promise<Uint8Array> {
-    const { sdk, client } = await this.#loaded.get();
+    const { sdk, client } = await this.#client();
     const command = new sdk.DecryptCommand({
       KeyId: this.#spec.arn,
       CiphertextBlob: wrapped,
@@ -100,6 +100,14 @@ class AwsKms implements RemoteKms {
 
   close(): void {
     this.#loaded.end(({ client }) => client.destroy());
+  }
+
+  /** @throws KEK_UNAVAILABLE, and the errors of loading the SDK. */
+  async #client(): Promise<Loaded> {
+    await probeWebIdentity(this.#deps.environment, this.#deps.volumes).catch((error) => {
+      throw unavailableIfStalled(error);
+    });
+    return this.#loaded.get();
   }
 
   async #load(): Promise<Loaded> {
