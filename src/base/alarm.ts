@@ -266,8 +266,8 @@ const rows = {
     endedBy: "wait",
     message: "etcd has no database for this node; the node is waiting",
     remedy:
-      "start the other founders, or see docs/operations/recovery.md if the cluster has lost its " +
-      "etcd",
+      "remove the cause in the detail, such as a missing --founders or founders that are not " +
+      "running, or see docs/operations/recovery.md if the cluster has lost its etcd",
   },
   "group-setup-waits": {
     severity: "warning",

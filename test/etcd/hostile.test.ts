@@ -102,7 +102,7 @@ test("hostile etcd: a node refuses to start in the group of another database", a
   const first = await cluster.open("a");
   await cluster.open("b", { group: 1 });
   await first.node.close();
-  await expect(cluster.open("a", { group: 1 })).rejects.toThrow(/RECOVERY_OTHER_DATABASE/);
+  await expect(cluster.open("a", { group: 1 })).rejects.toThrow(/DATA_DIR_OF_OTHER_GROUP/);
   expect(await cluster.get("1/lost")).toBeUndefined();
 });
 

@@ -200,8 +200,8 @@ export const fileErrors = {
     what: "the log in etcd has lost entries, or an operator has closed it",
     kept: "this node keeps its data and waits, and no node of its group accepts writes",
     todo:
-      "start all nodes that have data, then run `strongroom cluster recover --nodes N`, where N " +
-      "is the number of those nodes (see docs/operations/recovery.md)",
+      "start all nodes of this group that have data, then run `strongroom cluster recover " +
+      "--nodes N`, where N is the number of those nodes (see docs/operations/recovery.md)",
   },
   LOG_REPLACED: {
     retryable: false,

@@ -55,9 +55,7 @@ export const importErrors = {
   },
   IMPORT_SLOTS_MOVED: {
     retryable: false,
-    what:
-      "hash slots are being migrated between the source's masters, so the target " +
-      "could miss keys",
+    what: "hash slots are being migrated in the source or the target, so keys could be missed",
     kept: "the source was not changed, and the target keeps what was already imported",
     todo: "wait for the resharding to finish, then restart the import with --flush",
   },

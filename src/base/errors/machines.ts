@@ -152,9 +152,9 @@ export const machineErrors = {
     what: "another node is still writing the backup, so the cluster is running without this one",
     kept: "the running cluster keeps its data, and the recovered one has not admitted clients",
     todo:
-      "stop the other nodes and repeat the command, or let this node rejoin them, on a machine " +
-      "with `cluster join --replace` if `serve` refuses; if this node is a copy, or they cannot " +
-      "be stopped, give it another --backup and add --ignore-backup",
+      "stop the other nodes, wait 15 seconds and repeat the command, or let this node rejoin " +
+      "them, on a machine with `cluster join --replace` if `serve` refuses; if this node is a " +
+      "copy, or they cannot be stopped, give it another --backup and add --ignore-backup",
   },
   RECOVERY_UNFINISHED: {
     retryable: false,

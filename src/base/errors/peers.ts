@@ -176,8 +176,9 @@ export const peerErrors = {
     what: "the nodes' histories have diverged, and no single node has all the writes",
     kept: "every node keeps its data, and the log stays closed",
     todo:
-      "choose the history to keep with `strongroom cluster recover --from NODE`; `strongroom " +
-      "cluster detach` makes a copy of any other node readable",
+      "choose the history to keep with `strongroom cluster recover --from NODE`, which after a " +
+      "restore of etcd is usually the one with the highest entry; `strongroom cluster detach` " +
+      "makes a copy of any other node readable",
   },
   RECOVERY_MOVE_INCOMPLETE: {
     retryable: false,
@@ -203,8 +204,8 @@ export const peerErrors = {
     kept: "the log stays closed, and the previous etcd still has those writes unless it is lost",
     todo:
       "start the nodes with their previous etcd and settings, stop them with SIGTERM once they " +
-      "are ready, and begin again; if that etcd is lost, discard the writes by adding " +
-      "--accept older-state",
+      "are ready, and begin again; if that etcd is lost, discard the writes, including any " +
+      "changes of passwords and users, by adding --accept older-state",
   },
   RECOVERY_NO_DATA: {
     retryable: false,
@@ -223,8 +224,10 @@ export const peerErrors = {
     what: "this node's data and the group in etcd are different copies of the same database",
     kept: "the group in etcd was not disturbed, and this node keeps its data",
     todo:
-      `${continueAlone}; empty its directory only if you have replaced its group by a restore ` +
-      "on purpose",
+      "to replace the group with this data, stop its other nodes, run `strongroom cluster close " +
+      "--group N`, start this node, and run `strongroom cluster recover --from NODE` with its " +
+      `id; ${continueAlone}; empty its directory only if you have replaced its group by a ` +
+      "restore on purpose",
   },
   RECOVERY_NOT_IN_ETCD: {
     retryable: false,
@@ -334,9 +337,10 @@ export const peerErrors = {
     what: "the backup contains writes that are missing from the node that would continue the log",
     kept: "every node keeps its data, the backup is unchanged, and writes are still refused",
     todo:
-      "start a node that has them and repeat the command, discard them by adding " +
-      "--ignore-backup, or run `strongroom backup restore` into a new directory and then " +
-      "`strongroom cluster init` there (with an external etcd, use `backup restore --cluster`)",
+      "start a node that has them and repeat the command, discard them and any changes of " +
+      "passwords and users by adding --ignore-backup, or run `strongroom backup restore` into a " +
+      "new directory and then `strongroom cluster init` there (with an external etcd, use " +
+      "`backup restore --cluster`)",
   },
   RECOVERY_BACKUP_UNCHECKED: {
     retryable: false,
@@ -423,7 +427,7 @@ export const peerErrors = {
     todo:
       "start the node in its cluster, stop it with SIGTERM once it is ready, and repeat the " +
       "command; if the other machines are lost but this one has its etcd directory, run " +
-      "`strongroom cluster recover --lost` instead; to discard the writes, add " +
+      "`strongroom cluster recover --lost NODES --yes` instead; to discard the writes, add " +
       "--accept older-state",
   },
   CLUSTER_LAST_NODE: {

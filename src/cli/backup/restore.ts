@@ -167,7 +167,9 @@ function adviceFor(session: Session, restored: readonly RestoredGroup[], isClust
     "With an external etcd, start one node on each directory, with its --group, the --groups that",
     "the cluster was created with, and an --etcd-root that is not in use. Run",
     "`strongroom cluster recover --nodes 1` on each of them. Then start empty nodes.",
-    "To replace one group of a running cluster instead, see docs/operations/restore.md.",
+    "To replace one group of a running cluster instead, keep its --etcd-root. Stop the group's",
+    "nodes, run `strongroom cluster close --group N`, start the restored node, and run",
+    "`strongroom cluster recover --from NODE` with its id from `strongroom status`.",
   ];
 }
 

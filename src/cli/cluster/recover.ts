@@ -74,7 +74,15 @@ export function progressLines(progress: RecoveryProgress, count: number, from: s
   const ready = nodes.filter(({ state }) => state === "ready").length;
   const missing = from === "" ? `${ready} of ${count} nodes with data are ready` : `node ${from}`;
   const others = nodes.filter(({ state }) => state !== "ready");
-  return [`waiting: ${missing}`, ...others.map((one) => nodeLine(one, logLast))];
+  const hint =
+    "  no other node of this group is running. Start the missing ones, or correct --nodes, which " +
+    "counts only this group's nodes; each group needs its own recovery";
+  const isStuck = from === "" && others.length === 0 && ready < count;
+  return [
+    `waiting: ${missing}`,
+    ...others.map((one) => nodeLine(one, logLast)),
+    ...(isStuck ? [hint] : []),
+  ];
 }
 
 /** @param oldEnd - The last entry in the etcd from which the group has moved, or 0. */

@@ -68,7 +68,10 @@ function checkSupported(settings: Settings, address: string): void {
   const external = settings.etcd.length > 0 ? "etcd" : ofExternalEtcd.find((one) => settings[one]);
   if (external !== undefined) invalid(`${external} is only for an external etcd; remove it`);
   if (settings.groups > 1 || settings.group > 0 || settings["directory-etcd"].length > 0)
-    invalid("several groups need an external etcd; see docs/operations/cluster.md");
+    invalid(
+      "several groups need an external etcd. Stop all machines with SIGTERM, and run `serve " +
+        "--etcd URL` on each; see docs/operations/machines.md#move-to-an-external-etcd",
+    );
   if (settings["etcd-root"] !== "/strongroom") invalid("etcd-root is only for an external etcd");
   if (settings.encryption !== "on") invalid("a cluster with its own etcd needs encryption on");
   if (isInside(etcdDirOf(settings), settings["data-dir"]))

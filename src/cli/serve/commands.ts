@@ -99,7 +99,9 @@ export async function runNode<Node extends ServedNode>(
   const etcdDir = etcdDirOf(settings);
   const isMachine = existsSync(memberFilePath(etcdDir));
   if (isMachine && settings.etcd.length > 0) {
-    const advice = `remove the setting, or move ${etcdDir} aside to use an external etcd`;
+    const advice =
+      "remove the setting. To use an external etcd, stop all machines of the cluster with " +
+      `SIGTERM, move ${etcdDir} aside on each, and start them with this setting`;
     throw new StrongroomError("CONFIG_INVALID", `etcd: this machine runs its own; ${advice}`);
   }
   if (isExternal || (command === "serve" && !isMachine)) return run(settings, reread, options);

@@ -59,7 +59,8 @@ test("recovery: a move after a kill is refused, and its advice keeps all writes"
   const old = await killedAfterWrites();
   for (let attempt = 0; attempt < 2; attempt++) {
     const early = await withNewEtcd(old).start("a");
-    await expect(recover(early, {})).rejects.toThrow("RECOVERY_STORES_BEHIND");
+    for (const from of ["", "a"])
+      await expect(recover(early, { from })).rejects.toThrow("RECOVERY_STORES_BEHIND");
     await early.node.close();
   }
   await (await leaderOf([await old.open("a")])).node.close();

@@ -214,7 +214,7 @@ export class Recovery {
     const ends = oldEnd === undefined || oldEnd.index === 0 ? [end] : [end, oldEnd];
     const objection = request.from === "" ? await this.objection(chosen, answers, ends) : null;
     if (objection !== null) return { ...progress, phase: objection };
-    if (request.from === "" && !request.acceptsOlder) requireStored(chosen, answers);
+    if (!request.acceptsOlder) requireStored(chosen, answers);
     const succession = successionOf(request, answers, closed);
     const starting = { ...progress, phase: "starting", chosen: member.nodeId } as const;
     job.ordered = { member, progress: starting };
@@ -276,13 +276,16 @@ export class Recovery {
 
 /**
  * Nodes that were killed have their last entries only in the etcd that they used at the time, which
- * may still exist. Entries that an earlier recovery has given up do not count.
+ * may still exist. Entries that an earlier recovery has given up do not count. Neither do those in
+ * another node's store, because the operator has seen its position before naming a node.
  * @throws RECOVERY_STORES_BEHIND.
  */
 function requireStored(chosen: Answer, answers: readonly Answer[]): void {
   const { position, generation } = chosen.report;
   const current = answers.filter(({ report }) => report.hasData && report.generation >= generation);
-  const applied = Math.max(...current.map(({ report }) => report.formerIndex ?? 0));
+  const unstored = ({ report: { formerIndex = 0, position } }: Answer): number =>
+    formerIndex > position.index ? formerIndex : 0;
+  const applied = Math.max(...current.map(unstored));
   if (applied <= position.index) return;
   const detail = `they had applied entry ${applied}, but their data ends at ${position.index}`;
   throw new StrongroomError("RECOVERY_STORES_BEHIND", detail);

@@ -158,8 +158,8 @@ export function problemsOf(
   const absent = known.filter((number) => !members.some(({ group }) => group === number));
   for (const group of absent)
     found.push(
-      `group ${group}: none of its nodes is visible: start them, and check their etcd and their ` +
-        `--directory-etcd. ${ifGroupIsLost(group)}`,
+      `group ${group}: none of its nodes is visible: start them, and check their etcd, ` +
+        `--etcd-root and --directory-etcd. ${ifGroupIsLost(group)}`,
     );
   const served = groups
     .map(([, [node]]) => parseSlots(node?.slots ?? "none"))

@@ -312,7 +312,8 @@ export class Overview {
       return { nodeId, clientAddress, alive, group, slots, state: "unreachable" };
     });
     const todo =
-      "start its nodes and check the network; `strongroom cluster doctor` gives details. " +
+      "start its nodes, and check the network and their --etcd-root; `strongroom cluster doctor` " +
+      "gives details. " +
       ifGroupIsLost(group);
     return {
       groups: [{ group, members }],
