@@ -291,7 +291,7 @@ const rows = {
     message:
       "the node has data that is missing from the cluster's history; it is keeping the data and " +
       "waiting",
-    remedy: "do not empty its data directory, and see docs/operations/recovery.md",
+    remedy: "copy its data directory before you empty it, and see docs/operations/recovery.md",
   },
   "index-memory": {
     severity: "warning",

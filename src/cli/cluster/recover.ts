@@ -134,6 +134,11 @@ async function recover({ context, stop, parts }: RecoverDeps, options: Options):
     cancelMove,
     giveUpSlots: String(options.giveUpSlots ?? ""),
   };
+  if (from !== "" && options.json !== true)
+    context.err(
+      `this discards every write that ${from} lacks, including changes of passwords and users. ` +
+        "Restored data lacks all writes after its backup, even if its entry number is higher",
+    );
   stop.catchSignals();
   for (let shown = ""; stop.reason === null; await delay(pauseMs)) {
     const step: unknown = await client.recoverLog(request).catch((error) => {

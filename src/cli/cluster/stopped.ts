@@ -51,6 +51,7 @@ async function close(context: CliContext, parts: StoppedParts, options: Options)
   print(context, options, { groups }, () => [
     ...groups.map(describe),
     "Start all nodes. Then run `strongroom cluster recover --nodes N` on one node in each group.",
+    "To replace a group with restored data, start only the restored node, and use --from instead.",
   ]);
 }
 
