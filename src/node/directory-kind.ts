@@ -44,8 +44,9 @@ export function refuseOwnLog(disk: Disk, dataDir: string): void {
  * @throws DATA_DIR_NESTED.
  */
 export function refuseNested(disk: Disk, dataDir: string): void {
-  const outer = holdsData(disk, dataDir) ? null : enclosingDataDir(disk, dataDir);
-  if (outer !== null) throw new StrongroomError("DATA_DIR_NESTED", `${dataDir} is in ${outer}`);
+  const outer = enclosingDataDir(disk, dataDir);
+  if (outer !== null && !holdsData(disk, dataDir))
+    throw new StrongroomError("DATA_DIR_NESTED", `${dataDir} is in ${outer}`);
 }
 
 /** @throws RESTORE_UNFINISHED, STANDBY_NOT_PROMOTED. */
