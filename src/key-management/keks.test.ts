@@ -160,7 +160,9 @@ test("bootstrap: refused while a configured KEK is missing", async () => {
   await node.node.close();
 });
 
-test("key file: the node notices its loss, and the data is saved before a restart", async () => {
+test("key file: the node notices its loss, and the data is saved before a restart", {
+  tags: "real-time",
+}, async () => {
   const disk = new MemoryDisk();
   const path = join(directory, "kek");
   const other = join(directory, "other");

@@ -12,6 +12,7 @@ import { systemRandom } from "../../src/platform/crypto/random.ts";
 import { systemClock } from "../../src/platform/process/clock.ts";
 import { runSeed, sized } from "../../src/platform/testing/sized.ts";
 import { runningTest } from "../../src/platform/testing/time-tag.ts";
+import { systemVolumes } from "../../src/platform/volumes/volumes.ts";
 import { World } from "../simulation/world.ts";
 
 const seed = runSeed();
@@ -38,6 +39,14 @@ function refusePoll(): never {
   throw new Error("expect.poll waits in real time; use `until` in a test with virtual time");
 }
 
+/** A thread from an earlier test creates no new resource, so the hook would miss it. */
+function refuseVolumes(): never {
+  const error = new Error("virtual time does not wait for volume threads; use the tag real-time");
+  const found = realWork.getStore();
+  if (found !== undefined) found.first ??= error;
+  throw error;
+}
+
 /** Redirects the sources of time and chance, apart from the global timers that `run` replaces. */
 function redirectTo(world: World): Disposable {
   const { clock, scheduler, random } = world.portsOf(world.outside);
@@ -53,6 +62,7 @@ function redirectTo(world: World): Disposable {
   replace(systemClock, { sinceBootMs: clock.sinceBootMs });
   replace(systemRandom, random);
   replace(expect, { poll: refusePoll });
+  replace(systemVolumes.threads, { run: refuseVolumes });
   replace(timers, {
     setImmediate: scheduler.yieldNow,
     setTimeout: (ms = 1, value?: unknown, options?: { signal?: AbortSignal }) =>

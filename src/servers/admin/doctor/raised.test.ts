@@ -67,6 +67,7 @@ const causes: Partial<Record<AlarmEvent, Cause>> = {
   "search-index-suspended": node(({ search }) => ({ search: { ...search, suspended: 1 } })),
   "store-corrupted": node(() => ({ corruption: [error.message] })),
   "store-stalled": status({ isStoreStalled: true }),
+  "volume-stalled": node(() => ({ stalledVolumes: ["/keys"] })),
 };
 const ofJobs: readonly AlarmEvent[] = [
   ...(["backup-not-shared", "clearing", "etcd-refuses", "group-setup-waits"] as const),
