@@ -5,9 +5,17 @@
  */
 
 const codes = [
-  ...["NOPERM", "NOAUTH", "WRONGPASS", "DENIED", "AccessDenied"],
-  ...["DATA_FORBIDDEN", "QUEUE_FORBIDDEN", "CONSOLE_LOGIN_REFUSED"],
-  ...["ADMIN_NOT_PERMITTED", "ADMIN_UNAUTHENTICATED", "ADMIN_READ_ONLY"],
+  "NOPERM",
+  "NOAUTH",
+  "WRONGPASS",
+  "DENIED",
+  "AccessDenied",
+  "DATA_FORBIDDEN",
+  "QUEUE_FORBIDDEN",
+  "CONSOLE_LOGIN_REFUSED",
+  "ADMIN_NOT_PERMITTED",
+  "ADMIN_UNAUTHENTICATED",
+  "ADMIN_READ_ONLY",
 ];
 const denial = new RegExp(`"code":"(${codes.join("|")})`);
 

@@ -133,7 +133,9 @@ export class LibraryClient implements Client {
     this.caller = caller;
     this.users = node.engine.users;
     this.calls = new CallAudit(audit, this.users, caller);
-    ({ runsQueued: this.runsQueued, ranInScript: this.ranInScript } = this.calls.of(null));
+    const own = this.calls.of(null);
+    this.runsQueued = own.runsQueued;
+    this.ranInScript = own.ranInScript;
     this.server = new EmbeddedServer(node.engine, audit, caller);
     node.engine.attach({ ready: () => this.pump() });
   }
