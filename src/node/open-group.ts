@@ -147,6 +147,7 @@ async function openStore(
 
 /** Null for an embedded log. */
 export async function joinLog({
+  clock,
   cluster,
   identity,
   trust,
@@ -163,6 +164,7 @@ export async function joinLog({
     get priority() {
       return settings.replicaPriority;
     },
+    readVote: () => clock.vote(),
   };
   return cluster.root.openLog(self, trust.livenessKeys);
 }

@@ -142,10 +142,6 @@ export class ClockGuard implements Clock, GroupTime {
     return this.counted.leads ? timeMs : 0;
   }
 
-  vote(): ClockVote {
-    return this.deps.clock.vote();
-  }
-
   /** The reason why this node cannot timestamp an entry, or could not if it were the leader. */
   get refusal(): StrongroomError | null {
     this.advance();

@@ -3,10 +3,11 @@
 
 import { expect, test } from "vitest";
 import { randomOf } from "../../../../platform/testing/random.ts";
+import type { LocalMember } from "../../cluster-log.ts";
 import type { EtcdChannel } from "../client/channel.ts";
 import type { EtcdTransaction } from "../client/requests.ts";
 import type { TransactionResult } from "../client/responses.ts";
-import { decodeLiveness } from "../format/liveness.ts";
+import { decodeLiveness, type LivenessRecord } from "../format/liveness.ts";
 import { followerOn, keys, own } from "../testing/group.ts";
 import { checkConditions, deletes, ModelEtcd, puts, recreates } from "../testing/model.ts";
 import { Heartbeat } from "./heartbeat.ts";
@@ -27,12 +28,12 @@ class FakeTime {
   }
 }
 
-function create(time: FakeTime): { heartbeat: Heartbeat; published: () => number } {
-  let clockMs = 0;
+function create(time: FakeTime, self: Partial<LocalMember> = {}) {
+  let record: LivenessRecord | undefined;
   let revision = 0;
   const transact = async ({ success }: EtcdTransaction): Promise<TransactionResult> => {
     const [put] = success;
-    if (put?.kind === "put") clockMs = decodeLiveness(put.value as Buffer).clockMs;
+    if (put?.kind === "put") record = decodeLiveness(put.value as Buffer);
     return { succeeded: true, revision: ++revision, ranges: [] };
   };
   let ids = 0;
@@ -41,18 +42,25 @@ function create(time: FakeTime): { heartbeat: Heartbeat; published: () => number
     keys,
     clock: time.clock,
     random: randomOf((length) => Buffer.alloc(length, ++ids)),
-    self: { nodeId: "A", peerAddress: "", clientAddress: "" },
+    self: { nodeId: "A", peerAddress: "", clientAddress: "", ...self },
     livenessKeys: null,
     validMs,
   });
-  return { heartbeat, published: () => clockMs };
+  return { heartbeat, published: () => record?.clockMs ?? 0, vote: () => record?.vote };
 }
+
+test("heartbeat: a node without a store still says that its clock was stepped", async () => {
+  const stepped = { wallMs: 3e9, wallState: "stepped" } as const;
+  const { heartbeat, vote } = create(new FakeTime(), { readVote: () => stepped });
+  await heartbeat.renew();
+  expect(vote()).toEqual(stepped);
+});
 
 test("heartbeat: while the group's time is paused, the lease still expires", async () => {
   const time = new FakeTime();
   const { heartbeat, published } = create(time);
   const timeMs = time.wallMs + 7_200_000;
-  heartbeat.time = { timeMs, leaderMs: () => timeMs, vote: () => ({ wallMs: time.wallMs }) };
+  heartbeat.time = { timeMs, leaderMs: () => timeMs };
   for (let n = 0; n < 3; n++) {
     await heartbeat.renew();
     expect([published(), heartbeat.isValid]).toEqual([timeMs, true]);
@@ -105,7 +113,7 @@ test("heartbeat: only a leader publishes the group's time, and a resignation end
   const { heartbeat, published } = create(time);
   await heartbeat.renew();
   expect(published()).toBe(0);
-  heartbeat.time = { timeMs: 5000, leaderMs: () => 5000, vote: () => ({ wallMs: time.wallMs }) };
+  heartbeat.time = { timeMs: 5000, leaderMs: () => 5000 };
   time.pass(1);
   heartbeat.raiseClock(4000);
   await heartbeat.renew();

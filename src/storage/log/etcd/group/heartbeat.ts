@@ -166,7 +166,7 @@ export class Heartbeat {
     const sent = { monotonicMs, wallMs, clockMs };
     const key = keys.liveness(this.incarnation);
     const index = this.index?.();
-    const vote = this.time?.vote() ?? { wallMs: Math.floor(wallMs) };
+    const vote = self.readVote?.() ?? { wallMs: Math.floor(wallMs) };
     const record = { ...self, validMs, clockMs, vote, index, etcdFreeBytes: this.etcdFreeBytes };
     const value = encodeLiveness(key, record, livenessKeys);
     return { sent, put: { kind: "put", key, value } };
