@@ -1,6 +1,6 @@
 #!/bin/sh
-# Usage: old-release.sh first|second|third
-# Prints the path of the program of 1.0.0-rc.1, rc.2 or rc.3. The first call builds it from the
+# Usage: old-release.sh first|second|third|fourth
+# Prints the path of the program of 1.0.0-rc.1, rc.2, rc.3 or rc.4. The first call builds it from the
 # repository's history, unless its variable below names a built checkout.
 set -eu
 case $1 in
@@ -13,6 +13,9 @@ second)
 third)
   version=1.0.0-rc.3 variable=THIRD_RELEASE_DIR
   commit=27186aac80721ca558cfe0406d4a126f80c5552a ;;
+fourth)
+  version=1.0.0-rc.4 variable=FOURTH_RELEASE_DIR
+  commit=977f3d252b433583e64e66840f27438a53d3a093 ;;
 esac
 built=$(printenv "$variable" || true)
 [ -z "$built" ] || exec sh "$built/scripts/program.sh"

@@ -6,7 +6,7 @@
  */
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
-import { commandOf } from "../support/program.ts";
+import { commandOf, program } from "../support/program.ts";
 import { adminOf, type Cluster, type Node } from "./cluster.ts";
 import type { Operator } from "./operator.ts";
 import { currentTimelines } from "./procedures/backup.ts";
@@ -15,6 +15,10 @@ import { preferStored, requireLatestSettings } from "./settings.ts";
 import { marker } from "./site.ts";
 
 const healthPort = 11399;
+
+async function metricsAt(host: string): Promise<string> {
+  return (await fetch(`http://${host}:${healthPort}/metrics`)).text();
+}
 
 /** The number of keys, and the application's lists. */
 function dataOf(cluster: Cluster, node: Node): Promise<unknown[]> {
@@ -26,6 +30,8 @@ function dataOf(cluster: Cluster, node: Node): Promise<unknown[]> {
 }
 
 export class Standby {
+  /** After a change, the next check restarts the standby with it. */
+  program = program;
   private readonly cluster: Cluster;
   private node: Node | null = null;
   private timeline = "";
@@ -46,10 +52,18 @@ export class Standby {
     const { appliedIndex, clusterId } = status.node;
     const { host } = await this.followCurrent(clusterId);
     await site.eventually(`the standby has entry ${appliedIndex}`, async () => {
-      const metrics = await (await fetch(`http://${host}:${healthPort}/metrics`)).text();
+      const metrics = await metricsAt(host);
       const index = Number(/^strongroom_standby_applied_index (\d+)/m.exec(metrics)?.[1]);
       assert(index >= appliedIndex && !metrics.includes("{code="), metrics.replace(/#.*\n/g, ""));
     });
+  }
+
+  /** Waits until the running standby reports a problem with this code. */
+  requireProblem(code: RegExp): Promise<void> {
+    const { host } = this.node as Node;
+    return this.cluster.site.eventually(`the standby reports ${code}`, async () =>
+      assert.match(/\{code="(\w+)"/.exec(await metricsAt(host))?.[1] ?? "no problem", code),
+    );
   }
 
   private async followCurrent(clusterId: string): Promise<Node> {
@@ -57,32 +71,41 @@ export class Standby {
     this.node ??= addOutsider(cluster, { isSingleNode: true });
     const { name, host, config, dataDir } = this.node;
     [this.timeline] = await currentTimelines(cluster);
-    const settings = [this.timeline, cluster.backup, ...cluster.keks].join();
+    const settings = [this.timeline, cluster.backup, this.program, ...cluster.keks].join();
     if (settings === this.settings) return this.node;
     this.settings = settings;
     await cluster.site.stop(name, "SIGKILL");
     if (clusterId !== this.clusterId) rmSync(dataDir, { recursive: true, force: true });
     this.clusterId = clusterId;
+    this.node.program = this.program;
     cluster.configure(this.node);
     const health = `--health-bind ${host} --health-port ${healthPort} --health-metrics yes`;
     const line = `backup restore --follow --timeline ${this.timeline} ${health}`;
     cluster.site.start(
       name,
-      commandOf([...line.split(" "), "--config", config, "--data-dir", dataDir]),
+      commandOf([...line.split(" "), "--config", config, "--data-dir", dataDir], this.node),
     );
     return this.node;
   }
 
-  /** Promotes the standby beside the cluster, and compares their data. It ends the writes. */
-  async promote(operator: Operator): Promise<void> {
-    const { cluster, node: at } = this;
-    if (at === null || cluster.groups.length > 1) return;
-    await operator.writer.stop();
+  /** Promotes the standby beside the cluster, once it has caught up. @returns its stopped node. */
+  async promote(operator: Operator): Promise<Node> {
+    const { cluster } = this;
+    const at = this.node as Node;
     await this.check();
     await cluster.stop(at);
     const flags = `--accept live-primary --timeline ${this.timeline} --data-dir ${at.dataDir}`;
     await operator.run(`backup restore --promote ${flags}`, { at, offline: true });
     cluster.authority.issue(at.name, { host: at.host });
+    return at;
+  }
+
+  /** Ends the writes, promotes the standby, and compares its settings and data with the cluster's. */
+  async compare(operator: Operator): Promise<void> {
+    const { cluster } = this;
+    if (this.node === null || cluster.groups.length > 1) return;
+    await operator.writer.stop();
+    const at = await this.promote(operator);
     const differ = /RESTORE_SETTINGS_DIFFER.*requirepass/;
     await operator.requireRefusal(`serve --data-dir ${at.dataDir}`, at, differ, true);
     at.settings = preferStored;

@@ -118,7 +118,7 @@ export class Walk {
   finish(): Promise<void> {
     return this.perform("final checks", "follower", async (operator) => {
       await conclude(operator);
-      await this.standby.promote(operator);
+      await this.standby.compare(operator);
     });
   }
 

@@ -15,8 +15,8 @@ import { requireAlarm } from "../checks.ts";
 import { adminOf, type Cluster } from "../cluster.ts";
 import type { Operator } from "../operator.ts";
 
-/** The path of the program of 1.0.0-rc.1, rc.2 or rc.3. */
-export function oldRelease(which: "first" | "second" | "third"): string {
+/** The path of the program of 1.0.0-rc.1, rc.2, rc.3 or rc.4. */
+export function oldRelease(which: "first" | "second" | "third" | "fourth"): string {
   const script = join(import.meta.dirname, "../../../scripts/old-release.sh");
   return String(
     execFileSync("sh", [script, which], { stdio: ["ignore", "pipe", "inherit"] }),

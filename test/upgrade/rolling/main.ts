@@ -19,14 +19,16 @@ const command = new Command("npm run test:upgrade --")
   .addArgument(new Argument("[scenario...]", "run only these").choices(names))
   .option("--seed <n>", "seed of the random commands", Number, randomInt(1_000_000))
   .option("--keys <n>", "load this many more keys, and verify them", Number, 0)
-  .option("--from <release>", "rc.1, rc.2, rc.3, or a built checkout of a later version", "rc.1")
+  .option("--from <release>", "rc.1 to rc.4, or a built checkout of a later version", "rc.4")
   .parse();
 const { seed, keys, from } = command.opts<{ seed: number; keys: number; from: string }>();
 if (!candidates.has(from) && !existsSync(`${from}/scripts/program.sh`))
-  command.error("--from must be rc.1, rc.2, rc.3, or the directory of a built checkout");
-const possible = names.filter((name) => name !== "own-etcd" || from !== "rc.1");
-if (command.args.some((name) => !possible.includes(name)))
-  command.error("1.0.0-rc.1 has no `cluster init`. Use --from rc.2 with the scenario own-etcd");
+  command.error("--from must be rc.1, rc.2, rc.3, rc.4, or the directory of a built checkout");
+const oldestFor: Record<string, string> = { "own-etcd": "rc.2", standby: "rc.4" };
+const possible = names.filter((name) => !candidates.has(from) || from >= (oldestFor[name] ?? ""));
+const tooNew = command.args.find((name) => !possible.includes(name));
+if (tooNew !== undefined)
+  command.error(`The scenario ${tooNew} needs --from ${oldestFor[tooNew]} or a later version`);
 
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
   process.on(signal, () => process.exit(1));

@@ -16,6 +16,7 @@ import { Operator } from "../../lifecycle/operator.ts";
 import { oldRelease, restartTogether } from "../../lifecycle/procedures/machines.ts";
 import { initCluster } from "../../lifecycle/procedures/own-etcd.ts";
 import { marker, Site } from "../../lifecycle/site.ts";
+import type { Standby } from "../../lifecycle/standby.ts";
 import { passMsOf } from "../../lifecycle/walk.ts";
 import { Writer } from "../../lifecycle/writer.ts";
 import { filesBelow } from "../../support/inner-files.ts";
@@ -26,11 +27,12 @@ import { failureTimeoutMs, keyIn, randomUser, Traffic } from "./traffic.ts";
 
 export type Version = "old" | "new";
 
-/** The releases that cannot share a cluster with this version. */
+/** The releases that can be built from the history. */
 export const candidates = new Map<string, Parameters<typeof oldRelease>[0]>([
   ["rc.1", "first"],
   ["rc.2", "second"],
   ["rc.3", "third"],
+  ["rc.4", "fourth"],
 ]);
 
 const programIn = (checkout: string): string =>
@@ -45,6 +47,8 @@ export class Run {
   readonly cluster = new Cluster(this.site);
   readonly operator: Operator;
   readonly traffic: Traffic;
+  /** Null unless the scenario has one. It must catch up in every step. */
+  standby: Standby | null = null;
   /** The feature level that all nodes must have. */
   level = 0;
   /** True if the nodes can be upgraded one at a time. */
@@ -55,7 +59,7 @@ export class Run {
   constructor(seed: number, from: string, keys: number) {
     const release = candidates.get(from);
     this.hasBallast = keys > 0;
-    this.isRolling = release === undefined;
+    this.isRolling = release === undefined || release === "fourth";
     this.programs = { old: release ? oldRelease(release) : programIn(from), new: program };
     const { cluster } = this;
     const size = { ...noBallast, keys };
@@ -228,6 +232,7 @@ export class Run {
     await this.checkBehavior();
     await operator.writer.check();
     await operator.writer.ballast.checkSample(operator.choices);
+    await this.standby?.check();
     // Comparing the ballast takes minutes, and a difference between replicas stays until the end.
     const compares = !this.hasBallast || this.isAtNewestLevel;
     if (compares && !cluster.isSingleNode) await this.compareReplicas();

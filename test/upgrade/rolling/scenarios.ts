@@ -5,9 +5,10 @@
 
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
-import { adminOf } from "../../lifecycle/cluster.ts";
+import { adminOf, type Node } from "../../lifecycle/cluster.ts";
 import { rotate } from "../../lifecycle/procedures/keys.ts";
 import { initCluster } from "../../lifecycle/procedures/own-etcd.ts";
+import { Standby } from "../../lifecycle/standby.ts";
 import { keepBackup, noteMoment, restore } from "./restores.ts";
 import type { Run, Version } from "./run.ts";
 
@@ -157,6 +158,49 @@ async function formCluster(run: Run): Promise<void> {
   await run.step("raise the feature level", () => run.raise());
 }
 
+/** The standby and its primary each get the new version first, and the standby gets it too late. */
+async function upgradeWithStandby(run: Run): Promise<void> {
+  const { cluster, operator, programs, traffic } = run;
+  cluster.isSingleNode = true;
+  const primary = cluster.add(0);
+  const standby = new Standby(cluster);
+  standby.program = programs.old;
+  run.standby = standby;
+  await run.step("create with the old version", () => run.create([primary]));
+  const user = ["guest", "on", ">guest-password", "~*", "+@read"];
+  await cluster.send(primary, "ACL", "SETUSER", ...user);
+  standby.program = programs.new;
+  await run.step("a new standby follows the old version", () => rotate(operator, "storage"));
+  standby.program = programs.old;
+  await run.step("an old standby follows the new version", async () => {
+    await run.install("new", primary);
+    await cluster.send(primary, "ACL", "DELUSER", user[0]);
+    await cluster.send(primary, "CONFIG", "SET", "maxmemory-policy", "volatile-ttl");
+    await rotate(operator, "log");
+  });
+  await run.step("raise the feature level", async () => {
+    const wasNewest = run.isAtNewestLevel;
+    await run.raise();
+    if (!wasNewest) await standby.requireProblem(/^CONTROL_FEATURE_UNKNOWN$/);
+    standby.program = programs.new;
+  });
+  await traffic.stop();
+  const stateAt = async (node: Node) => [
+    await traffic.contentsAt(node),
+    await cluster.send(node, "ACL", "LIST"),
+    await cluster.send(node, "CONFIG", "GET", "maxmemory-policy"),
+  ];
+  const expected = await stateAt(primary);
+  const promoted = await standby.promote(operator);
+  await cluster.destroy([primary]);
+  cluster.nodes.push(promoted);
+  await cluster.start([promoted]);
+  assert.deepEqual(await stateAt(promoted), expected);
+  await run.checkBehavior();
+  await operator.writer.ballast.check();
+  console.log("  the promoted standby has the data, the users and the settings");
+}
+
 export const scenarios: Readonly<Record<string, (run: Run) => Promise<void>>> = {
   node(run) {
     run.cluster.isSingleNode = true;
@@ -165,6 +209,7 @@ export const scenarios: Readonly<Record<string, (run: Run) => Promise<void>>> = 
   cluster: (run) => upgrade(run, [0]),
   groups: (run) => upgrade(run, [0, 1]),
   machines: formCluster,
+  standby: upgradeWithStandby,
   "own-etcd"(run) {
     run.cluster.hasOwnEtcd = true;
     return upgrade(run, [0]);
