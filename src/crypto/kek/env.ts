@@ -2,13 +2,14 @@
  * Reads a KEK from `env:NAME`: 32 bytes in an environment variable, in hex or base64. The variable
  * is removed after it is read, even if it is invalid, so that it does not appear in child processes
  * or in environment dumps. The initial environment stays visible in /proc/PID/environ, which only
- * the same user can read. Alternatively, `NAME_FILE` specifies a file with the same text.
+ * the same user can read. The process remembers the text, because an application may open a
+ * database or a backup again. Alternatively, `NAME_FILE` specifies a file with the same text.
  * @module
  */
 
 import { StrongroomError } from "../../base/errors.ts";
 import type { BlockingFiles } from "../../base/ports.ts";
-import { readVariableFile } from "../../platform/process/variables.ts";
+import { readVariableFile, takeFromEnvironment } from "../../platform/process/variables.ts";
 import { kekBytes } from "./local.ts";
 
 export type Environment = Record<string, string | undefined>;
@@ -27,10 +28,9 @@ export function readKekVariable(
   environment: Environment,
   files: BlockingFiles,
 ): Buffer {
-  const text = readVariableFile(environment, name, files) ?? environment[name];
-  delete environment[name];
-  if (text === undefined || text === "")
-    throw new StrongroomError("KEK_MISSING", `the variable ${name} is not set`);
+  const text =
+    readVariableFile(environment, name, files) ?? takeFromEnvironment(environment, [name]);
+  if (text === null) throw new StrongroomError("KEK_MISSING", `the variable ${name} is not set`);
   const encoding = hex.test(text) ? "hex" : base64.test(text) ? "base64" : null;
   if (encoding === null)
     throw new StrongroomError("KEK_SIZE", `${name} is not ${kekBytes} bytes in hex or base64`);

@@ -12,7 +12,7 @@ export type Environment = Record<string, string | undefined>;
 
 /**
  * Values that were removed from an environment. They are kept because a second client may need the
- * same variable.
+ * same variable. Setting it to an empty string discards the value.
  */
 const taken = new WeakMap<Environment, Map<string, string>>();
 
@@ -79,7 +79,8 @@ export function takeFromEnvironment(
   for (const name of names) {
     const text = environment[name];
     delete environment[name];
-    if (text !== undefined && text !== "") held.set(name, text);
+    if (text === "") held.delete(name);
+    else if (text !== undefined) held.set(name, text);
   }
   for (const name of names) {
     const text = held.get(name);
