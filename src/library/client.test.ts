@@ -3,13 +3,14 @@
 // @module-tag slow
 import { expect, test } from "vitest";
 import { noAudit } from "../audit/event.ts";
+import { thisBuild } from "../base/feature-level.ts";
 import { Strongroom } from "../index.ts";
 import { openTestNode } from "../node/testing/harness.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { LibraryClient } from "./client.ts";
 
-async function opened() {
-  const { node } = await openTestNode(new MemoryDisk());
+async function opened(build = thisBuild) {
+  const { node } = await openTestNode(new MemoryDisk(), {}, { build });
   const client = new LibraryClient(node, noAudit, { who: "test", from: "library" });
   const db = new Strongroom(node, client, null);
   const run = (lines: string) =>
@@ -107,4 +108,13 @@ test("erase: a separator or a Buffer is accepted", async () => {
   await run("SET user:4:name a;SET user:42:name b;SET v12 c");
   expect(await db.erase("user:4:", Buffer.from("v1"))).toMatchObject({ keys: 2 });
   await db.close();
+});
+
+test("upgrade: an application can raise the feature level, in the order of its calls", async () => {
+  const { db, run } = await opened({ ...thisBuild, initialLevel: 1 });
+  await expect(run("BF.ADD filter a")).rejects.toMatchObject({ code: "FEATURE_LEVEL_TOO_LOW" });
+  const results = await Promise.all([db.upgrade(), run("BF.ADD filter a"), db.upgrade()]);
+  expect(results).toEqual([thisBuild.levelMax, [true], thisBuild.levelMax]);
+  await db.close();
+  await expect(db.upgrade()).rejects.toMatchObject({ code: "NODE_STOPPING" });
 });

@@ -58,6 +58,8 @@ export interface StrongroomNode {
    * @throws BACKUP_NOT_CONFIGURED, and the errors of `GroupBackup.takeBase`.
    */
   takeBase(): Promise<BasePlace>;
+  /** See `GroupBackup.catchUp`. Does nothing without a backup. */
+  catchUpBackup(): Promise<void>;
   /**
    * Returns a source for reading the backup, and the specs of the KEKs that open it.
    * @throws BACKUP_NOT_CONFIGURED.
@@ -232,6 +234,10 @@ export class ServingNode implements StrongroomNode {
     const { backup } = this.replica;
     if (backup === null) throw new StrongroomError("BACKUP_NOT_CONFIGURED");
     return backup.takeBase();
+  }
+
+  async catchUpBackup(): Promise<void> {
+    await this.replica.backup?.catchUp();
   }
 
   openBackup(given: AbortSignal, progress: BackupSource["progress"]) {

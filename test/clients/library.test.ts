@@ -1,9 +1,9 @@
 // Goal: the library runs the same node in this process, with typed replies and errors as
 // exceptions, and closes cleanly.
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { expect, test } from "vitest";
-import { open, ReplyError } from "../../src/index.ts";
+import { dirname, join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { listBackups, open, ReplyError, restoreBackup } from "../../src/index.ts";
 import { Process, temporaryFolder, writeKek } from "../support/server.ts";
 
 function place() {
@@ -22,6 +22,45 @@ test("library: a program that awaits only a timer of the node does not exit earl
   const child = new Process([process.execPath, "--input-type=module", "--eval", program]);
   await child.ended;
   expect([child.child.exitCode, child.printed]).toEqual([0, "null\n"]);
+});
+
+test("library: a program that ends without close completes its backup and audit log", async () => {
+  const where = place();
+  const folder = dirname(where.dataDir);
+  const options = { ...where, backup: join(folder, "backup") };
+  // The program's own listener must still find the database open.
+  const program = `
+    const { open } = await import("${new URL("../../src/index.ts", import.meta.url)}");
+    const db = await open(${JSON.stringify(options)});
+    await db.setUser("audit:*", "~n");
+    await db.backup();
+    for (let n = 0; n < 20; n++) await db.execute("INCR", "n");
+    process.once("beforeExit", async () => console.log(await db.execute("INCR", "n")));`;
+  const child = new Process([process.execPath, "--input-type=module", "--eval", program]);
+  expect(await child.ended).toMatchObject({ status: 0, output: expect.stringMatching(/^21$/m) });
+  const copy = { ...where, dataDir: join(folder, "copy") };
+  await restoreBackup({ ...options, ...copy });
+  await using restored = await open({ ...copy, auditLog: "off" });
+  expect.soft(await restored.execute("GET", "n")).toBe("21");
+  await using db = await open(options);
+  const { accesses } = await db.whoTouched("n");
+  expect(accesses).toMatchObject([{ command: "incr", isVerified: true }]);
+});
+
+test("library: an env: KEK can be used again, although its variable is removed", async () => {
+  const where = place();
+  const source = { kek: "env:LIBRARY_KEK", backup: join(dirname(where.dataDir), "backup") };
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv("LIBRARY_KEK", "07".repeat(32));
+  await (await open({ ...where, ...source })).close();
+  expect(process.env.LIBRARY_KEK).toBeUndefined();
+  await (await open({ ...where, ...source })).close();
+  expect(await listBackups(source)).toHaveLength(1);
+  vi.stubEnv("LIBRARY_KEK", "08".repeat(32));
+  await expect(open({ ...where, ...source })).rejects.toMatchObject({ code: "KEK_WRONG" });
+  vi.stubEnv("LIBRARY_KEK", "");
+  for (const _ of [1, 2])
+    await expect(open({ ...where, ...source })).rejects.toMatchObject({ code: "KEK_MISSING" });
 });
 
 test("library: a blocking command does not delay the others", async () => {

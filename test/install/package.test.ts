@@ -101,6 +101,16 @@ test("package: the library opens, stores data and closes", async () => {
   expect(await useIt({ STRONGROOM_NATIVE: "off" })).toEqual({ ...expected, primitives: "node" });
 });
 
+test("package: a bundle without the worker threads is refused, with advice", async () => {
+  const text = 'import { open } from "strongroom"; await open({ temporary: true });';
+  writeFileSync(join(project, "app.js"), text);
+  const bundler = join(root, "node_modules/.bin/rolldown");
+  await run(process.execPath, bundler, "app.js", "--platform", "node", "--dir", "bundle");
+  const bundled = new Process([process.execPath, "bundle/app.js"], { folder: project });
+  const advice = expect.stringMatching(/\[CONFIG_INVALID\].* as external/);
+  expect(await bundled.ended).toMatchObject({ status: 1, output: advice });
+});
+
 test("package: an old Node is told which version is needed", { tags: "oldNode" }, async () => {
   for (const words of [
     [program, "serve"],

@@ -276,9 +276,22 @@ export class BackupWriter implements GroupBackup {
       context.destination.isFinal = !isMember;
       await this.complete(leaderBackup);
     });
-    if (isComplete || this.leaderBackup !== leaderBackup) return;
+    if (!isComplete) this.reportIncomplete(leaderBackup);
+  }
+
+  async catchUp(): Promise<void> {
+    this.tick();
+    const { leaderBackup } = this;
+    if (leaderBackup === null) return;
+    const complete = (): Promise<void> => this.complete(leaderBackup);
+    if (!(await this.waitFor(leaderBackup, waitsMs.stop, complete)))
+      this.reportIncomplete(leaderBackup);
+  }
+
+  private reportIncomplete(leaderBackup: LeaderBackup): void {
+    if (this.leaderBackup !== leaderBackup) return;
     const error = new StrongroomError("BACKUP_INCOMPLETE", this.error?.message);
-    replica.node.alarm("backup-failed", error, error.explain());
+    this.replica.node.alarm("backup-failed", error, error.explain());
   }
 
   async stop(): Promise<void> {

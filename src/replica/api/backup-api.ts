@@ -116,6 +116,8 @@ export interface GroupBackup {
    * are still missing. A leader refuses writes afterwards, so it must resign or close.
    */
   finish(): Promise<void>;
+  /** Like `finish`, for a single node whose process is about to end, but may still continue. */
+  catchUp(): Promise<void>;
   /** Downloads and decrypts a base. @throws BACKUP_OBJECT_*, DESTINATION_*, KEK_*. */
   readBack(base: BasePlace): Promise<void>;
   /**

@@ -10,6 +10,9 @@ import { Worker } from "node:worker_threads";
 import type { ScratchPlace } from "../../platform/disk/scratch.ts";
 import type { Job, JobExecutor, JobOutcome } from "../../storage/store/segments/worker/jobs.ts";
 
+/** Source files end in .ts, whereas those in a bundle or a package end in .js. */
+export const storeWorkerFile = new URL(`store-worker${extname(import.meta.url)}`, import.meta.url);
+
 /**
  * Replaces the keys of a job with copies that can be transferred to the worker, which zeroes them.
  * Hazard: `postMessage` serializes everything else into memory that is freed without being zeroed.
@@ -57,10 +60,8 @@ export class WorkerExecutor implements JobExecutor {
   /** @param scratch - Set if the store is a temporary copy. */
   constructor(scratch: ScratchPlace | null = null) {
     this.scratch = scratch && withSharedKey(scratch);
-    // Source files end in .ts, whereas those in a bundle or a package end in .js.
-    const file = new URL(`store-worker${extname(import.meta.url)}`, import.meta.url);
     // The worker does not need the process's flags or arguments.
-    this.worker = new Worker(file, {
+    this.worker = new Worker(storeWorkerFile, {
       execArgv: [],
       argv: [],
       workerData: this.scratch,
