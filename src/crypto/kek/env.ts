@@ -30,7 +30,11 @@ export function readKekVariable(
 ): Buffer {
   const text =
     readVariableFile(environment, name, files) ?? takeFromEnvironment(environment, [name]);
-  if (text === null) throw new StrongroomError("KEK_MISSING", `the variable ${name} is not set`);
+  if (text === null) {
+    // A program may pass the variable's value instead of its name.
+    const shown = hex.test(name) || base64.test(name) ? "whose name looks like a key" : name;
+    throw new StrongroomError("KEK_MISSING", `the variable ${shown} is not set`);
+  }
   const encoding = hex.test(text) ? "hex" : base64.test(text) ? "base64" : null;
   if (encoding === null)
     throw new StrongroomError("KEK_SIZE", `${name} is not ${kekBytes} bytes in hex or base64`);

@@ -159,6 +159,9 @@ test("kek: no error contains the key", async () => {
   const text = keys[1].toString("hex").slice(1);
   const error = await openKek("env:K", deps({ K: text })).catch((reason: Error) => reason);
   expect(String((error as Error).stack)).not.toContain(text.slice(0, 16));
+  const asName = await openKek(`env:${"ab".repeat(32)}`, deps()).catch((reason: Error) => reason);
+  expect(asName).toEqual(coded("KEK_MISSING"));
+  expect((asName as Error).message).not.toContain("abab");
 });
 
 test("kek: a short DEK is not padded, and a closed KEK confirms nothing", async () => {
