@@ -103,6 +103,15 @@ test("erase: a string that ends in a digit is refused", async () => {
   await db.close();
 });
 
+test("a wrong argument gets an error that names the right one, and no password", async () => {
+  const { db } = await opened();
+  await expect(db.erase(42 as never)).rejects.toThrow("a prefix is a string");
+  await expect(db.rotate("data" as never)).rejects.toThrow('"storage" or "log"');
+  await expect(db.setUser("u", "on >secret ~*")).rejects.toThrow("modifier '(redacted)'");
+  await expect(db.setUser("u", "on +get")).rejects.toThrow("modifier 'on +get'");
+  await db.close();
+});
+
 test("erase: a separator or a Buffer is accepted", async () => {
   const { db, run } = await opened();
   await run("SET user:4:name a;SET user:42:name b;SET v12 c");

@@ -386,7 +386,8 @@ export class UserDirectory {
     for (const rule of rules) {
       const error = user.change(withDigest(rule, this.host.sha256));
       if (error === null) continue;
-      const shown = /^[<>#!]/.test(rule) ? "(redacted)" : rule;
+      // Several rules may have been passed as one.
+      const shown = /(^|\s)[<>#!]/.test(rule) ? "(redacted)" : rule;
       throw new CommandError(`ERR Error in ACL SETUSER modifier '${shown}': ${error}`);
     }
     return user;
