@@ -1,6 +1,6 @@
 #!/bin/sh
 # Usage: old-release.sh first|second|third|fourth
-# Prints the path of the program of 1.0.0-rc.1, rc.2, rc.3 or rc.4. The first call builds it from the
+# Prints the path of the program of one of 1.0.0-rc.1 to rc.4. The first call builds it from the
 # repository's history, unless its variable below names a built checkout.
 set -eu
 case $1 in

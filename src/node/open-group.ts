@@ -147,7 +147,6 @@ async function openStore(
 
 /** Null for an embedded log. */
 export async function joinLog({
-  clock,
   cluster,
   identity,
   trust,
@@ -164,7 +163,7 @@ export async function joinLog({
     get priority() {
       return settings.replicaPriority;
     },
-    readVote: () => clock.vote(),
+    readVote: () => settings.clock.vote(),
   };
   return cluster.root.openLog(self, trust.livenessKeys);
 }

@@ -100,7 +100,7 @@ export class Standby {
     return at;
   }
 
-  /** Ends the writes, promotes the standby, and compares its settings and data with the cluster's. */
+  /** Ends the writes, promotes the standby, and compares it with the cluster. */
   async compare(operator: Operator): Promise<void> {
     const { cluster } = this;
     if (this.node === null || cluster.groups.length > 1) return;
