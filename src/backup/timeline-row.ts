@@ -7,11 +7,10 @@
 import { StrongroomError } from "../base/errors.ts";
 import type { Origin } from "../formats/backup/content.ts";
 import { writeRows } from "../replica/propose/own-write.ts";
-import { backupRows } from "../state/commands/server/backup-rows.ts";
+import { backupRows, originName } from "../state/commands/server/backup-rows.ts";
 import type { BackupReplica } from "./backup-replica.ts";
 
 const name = "timeline";
-const originName = "origin";
 const writtenName = "written";
 const retiredName = (keyId: number): string => `retired:${keyId}`;
 

@@ -20,6 +20,7 @@ import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Clock, Scheduler } from "../../base/ports.ts";
 import { abortable } from "../../base/timeout.ts";
 import { type Hasher, type SharedUsers, UserDirectory } from "../../state/acl/directory.ts";
+import { originName } from "../../state/commands/server/backup-rows.ts";
 import type { StateMachine } from "../../state/machine/machine.ts";
 import type { ReplicatedLog } from "../../storage/log/log.ts";
 import type { Observers } from "../api/observers.ts";
@@ -68,6 +69,12 @@ const halted = new StrongroomError(
   "it cannot check logins, because later entries may change the users; run `strongroom status`",
 );
 
+function restoreIdOf({ appliedIndex, databases }: StateMachine): string | undefined {
+  if (appliedIndex === 0) return undefined;
+  const origin = databases.backup.all.get(originName);
+  return origin?.startsWith("restore ") ? origin : "";
+}
+
 export class NodeUsers implements UserBarrier {
   readonly directory: UserDirectory;
   private replica: UserReplica;
@@ -87,6 +94,7 @@ export class NodeUsers implements UserBarrier {
     this.directory.onChange = (name) => {
       for (const observer of observers.all) observer.userChanged?.(name);
     };
+    this.directory.history.restoreId = () => restoreIdOf(this.replica.machine);
     const isSingle = replica.cluster === null;
     this.directory.isKnown = isSingle ? replica.state.haltedBy === null : replica.hasCaughtUp;
     const ask = (signal: AbortSignal) => this.ask(signal);

@@ -65,6 +65,11 @@ export const isRowOfNodes = (name: string): boolean =>
 export class SettingHistory {
   /** Set at startup. A library has its own `id`, because its options are not those of `serve`. */
   node = { id: "", isMember: false };
+  /**
+   * Identifies the restore from which the data comes: "" if there is none, and undefined while the
+   * node has no data. A restore by 1.0.0-rc.4 keeps the original's starts, which this tells apart.
+   */
+  restoreId: () => string | undefined = () => undefined;
   private readonly source: { readonly rows: ReadonlyMap<string, string> };
   private readonly host: { readonly sha256: Sha256 };
 
@@ -141,9 +146,18 @@ export class SettingHistory {
     return `${startRows}${set} ${this.node.id}`;
   }
 
+  private isOfOriginal(start: string): boolean {
+    const current = this.restoreId();
+    return Boolean(current) && (JSON.parse(start).restore ?? current) !== current;
+  }
+
+  private get starts(): string[] {
+    return [...this.rows].filter(([name]) => name.startsWith(startRows)).map(([, text]) => text);
+  }
+
   previousStart(set: OptionSet): Start | null {
     const text = this.rows.get(this.startName(set));
-    if (text === undefined) return null;
+    if (text === undefined || this.isOfOriginal(text)) return null;
     const { period, options, known, overruled } = JSON.parse(text);
     return {
       period,
@@ -160,6 +174,7 @@ export class SettingHistory {
       options: [...options],
       known: [...known],
       overruled: [...overruled],
+      restore: this.restoreId(),
     });
     return changed([this.row(this.startName(set), text)]);
   }
@@ -196,12 +211,12 @@ export class SettingHistory {
   }
 
   get isRestored(): boolean {
-    return this.rows.has(restoredRow);
+    return this.rows.has(restoredRow) || this.starts.some((start) => this.isOfOriginal(start));
   }
 
   /** True until a node has recorded its start with the restored data. */
   get isFreshlyRestored(): boolean {
-    return this.isRestored && ![...this.rows.keys()].some((name) => name.startsWith(startRows));
+    return this.isRestored && this.starts.every((start) => this.isOfOriginal(start));
   }
 
   /** The starts of the original's nodes say nothing about a restored copy, whatever its id. */

@@ -3,6 +3,8 @@
 // Method: a real node is given the options of each start. Only its rows remember earlier ones.
 // @module-tag virtual-time
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { writeTimelineRow } from "../../../backup/timeline-row.ts";
+import { replicaOf } from "../../../node/restore/testing/rig.ts";
 import { openTestNode, type TestNode } from "../../../node/testing/harness.ts";
 import { MemoryDisk } from "../../../platform/testing/memory-disk.ts";
 import { pause } from "../../../platform/testing/wait.ts";
@@ -251,6 +253,22 @@ test.each([
     }
   },
 );
+
+test("restore: one by 1.0.0-rc.4 does not make outdated options seem edited", async () => {
+  const writeOrigin = (kind: "restore" | "branch") =>
+    writeTimelineRow(replicaOf(node), "new", [], { kind, timeline: "t", index: 9, timeMs: 1 });
+  await start(original);
+  await start({ password: "b", users: ["app on >x"] });
+  await writeOrigin("restore");
+  await expect(start(original)).rejects.toThrow("RESTORE_SETTINGS_DIFFER");
+  await start({ ...original, prefer: "stored" });
+  await start(original);
+  expect(accepted(node, "a", "b", "leaver x")).toBe("b");
+  await start({ password: "c" });
+  await writeOrigin("branch");
+  await start({ password: "d" });
+  expect(accepted(node, ..."abcd")).toBe("d");
+});
 
 test("restore: options that agree, and a known file, need no decision", async () => {
   await start(original);

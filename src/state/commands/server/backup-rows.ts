@@ -8,3 +8,6 @@ export const backupRows = changeRows(
   { name: "backuprows", code: 0x0408, summary: "Change the timeline of a group's backup" },
   (keyspace) => keyspace.backup,
 );
+
+/** The row that says how the current timeline began. Its first word is the kind of origin. */
+export const originName = "origin";
