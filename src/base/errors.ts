@@ -58,6 +58,8 @@ export interface ErrorFacts {
   /** The timeline, or the name of the object, that an error about the backup concerns. */
   readonly timeline?: string;
   readonly object?: string;
+  /** DESTINATION_REFUSED: the service's clock differs too much from this machine's. */
+  readonly rejectsClock?: boolean;
   /** ADMIN_OUTCOME_UNKNOWN: only the wait has timed out, and the change is still running. */
   readonly isRunning?: boolean;
   /** CLUSTER_DOCUMENT_REFUSED: the document's peer key has been replaced. */

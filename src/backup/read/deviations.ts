@@ -9,16 +9,19 @@ import { StrongroomError } from "../../base/errors.ts";
 /**
  * `unknown-erasures` means that records which may list an erasure are unreadable, so erased keys
  * may come back. `older-state` means that writes from before the requested time are missing.
- * `no-queues` means that an export omits the SQS queues. The last two concern the promotion of a
- * standby: `live-primary` means that the original database is still running, and `no-backup` that
- * the backup cannot be read, so that nothing else can be checked.
+ * `no-queues` means that an export omits the SQS queues. The rest concern the promotion of a
+ * standby: `evictions` means that this machine is too small for the keys of a cache, `live-primary`
+ * that the original database is still running, `no-backup` that the backup cannot be read, so that
+ * nothing else can be checked, and `clock` that this machine's clock may be ahead.
  */
 export const deviations = [
   "unknown-erasures",
   "older-state",
   "no-queues",
+  "evictions",
   "live-primary",
   "no-backup",
+  "clock",
 ] as const;
 export type Deviation = (typeof deviations)[number];
 

@@ -113,6 +113,7 @@ export function cutLines(cuts: readonly Cut[]): string[] {
 export function partsOf({ settings, context, source, kekSet }: Session) {
   const segmentBytes = settings["segment-bytes"];
   const logFileBytes = settings["log-file-bytes"];
+  const indexBytesMax = settings["index-bytes-max"];
   const nodeId = settings["node-id"];
   const sizes = {
     stateDir: settings["state-dir"],
@@ -120,6 +121,7 @@ export function partsOf({ settings, context, source, kekSet }: Session) {
     compress: settings.compress,
     valueBytesMax: settings["value-bytes-max"],
     ...(nodeId === undefined ? {} : { nodeId }),
+    ...(indexBytesMax === undefined ? {} : { indexBytesMax }),
     ...(segmentBytes === undefined ? {} : { segmentBytes }),
     ...(logFileBytes === undefined ? {} : { logFileBytes }),
   };

@@ -59,7 +59,8 @@ function reporterOf(logger: Logger, follower: Follower): () => void {
     else
       logger.warn(
         fields,
-        "the standby is behind; unless it is catching up, check the primary and its backup",
+        "the standby is behind; unless it is catching up, check the primary and its backup, " +
+          "and this machine's clock",
       );
   };
 }

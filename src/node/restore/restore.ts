@@ -7,6 +7,7 @@
 
 import { join } from "node:path";
 import { downloadBase } from "../../backup/read/base-files.ts";
+import { deviate } from "../../backup/read/deviations.ts";
 import { withEarlierTime } from "../../backup/read/overview.ts";
 import type { Cut } from "../../backup/read/plan.ts";
 import { checkSignal, orCorruption } from "../../backup/read/source.ts";
@@ -16,6 +17,7 @@ import { newHistoryId } from "../../control/document.ts";
 import { folders, keyringGroup } from "../../replica/api/data-directory.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import type { Replica } from "../../replica/replica.ts";
+import { parameterRows } from "../../state/acl/directory.ts";
 import { newNodeId } from "../data-keys.ts";
 import { KnownData } from "../known-database.ts";
 import { stateFolderOf } from "../state-directory.ts";
@@ -63,11 +65,40 @@ type WithState = (
   work: (replica: Replica) => Promise<RestoredGroup>,
 ) => Promise<RestoredGroup>;
 
+/** A cache that is at its limit on a machine of the same size stays below this share of it. */
+const recordsShareMax = 9 / 8;
+
+function evictsKeys({ databases }: Replica): boolean {
+  const stored = (name: string) => databases.users.all.get(parameterRows + name)?.slice(1);
+  const policy = stored("maxmemory-policy") ?? "noeviction";
+  return policy !== "noeviction" && Number(stored("maxmemory") ?? 0) > 0;
+}
+
+/**
+ * The eviction policy is stored with the data, but the limit of the index belongs to the machine.
+ * @throws RESTORE_DIFFERS.
+ */
+async function checkRoom(replica: Replica, { group, source }: Renewal, isLastCopy: boolean) {
+  const { flusher, indexBudget } = replica;
+  // Only flushed keys are counted.
+  await flusher.flush();
+  indexBudget.update();
+  const { records, recordsMax } = indexBudget;
+  if (records <= recordsMax * recordsShareMax) return;
+  const evicts = evictsKeys(replica);
+  const text =
+    `group ${group} has ${records} keys and pages, but this machine has room for ${recordsMax}, ` +
+    `so a node here would ${evicts ? "evict the rest" : "refuse new keys"}: add memory, or ` +
+    "raise `index-bytes-max` if you have set it";
+  if (evicts && isLastCopy) deviate(source, "evictions", text);
+  else source.warn(text);
+}
+
 /** Makes a replayed state the data of a new single node, or of a new cluster's first member. */
 export async function restoreGroup(
   { disk, random, options: { dataDir } }: NodeSystem,
   cut: Renewal,
-  request: Pick<RestoreRequest, "nodeId" | "cluster">,
+  request: Pick<RestoreRequest, "nodeId" | "cluster"> & { readonly isLastCopy?: boolean },
   withState: WithState,
 ): Promise<RestoredGroup> {
   const { source } = cut;
@@ -76,6 +107,7 @@ export async function restoreGroup(
   const restored = await withState(nodeId, async (replica) => {
     const { keeper, identity } = replica.node;
     const { directory, databaseCount } = replica.databases;
+    await checkRoom(replica, cut, request.isLastCopy === true);
     const step = `group ${cut.group}: creating new keys`;
     source.progress(step, 0);
     await renew(replica, cut);

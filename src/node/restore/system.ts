@@ -27,6 +27,7 @@ export type RestoreOptions = Pick<
   | "stateDir"
   | "nodeId"
   | "cacheBytes"
+  | "indexBytesMax"
   | "compress"
   | "valueBytesMax"
   | "segmentBytes"
@@ -52,8 +53,9 @@ export async function withSystems<T>(
       source.warn(`${detail} is left out because an operator skipped it`);
   };
   const stopping = (): boolean => isFull || source.signal.aborted;
-  const { cacheBytes, compress, valueBytesMax, segmentBytes, logFileBytes, worker } = options;
-  const given = Object.entries({ segmentBytes, logFileBytes, worker });
+  const { cacheBytes, compress, valueBytesMax } = options;
+  const { segmentBytes, logFileBytes, worker, indexBytesMax } = options;
+  const given = Object.entries({ segmentBytes, logFileBytes, worker, indexBytesMax });
   const sizes = Object.fromEntries(given.filter(([, value]) => value !== undefined));
   const own = { keks: [], encryption: "migrate", clock: "trusted" } as const;
   const all = { ...own, ...sizes, cacheBytes, compress, valueBytesMax };

@@ -19,6 +19,7 @@ import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
 import { sized } from "../../platform/testing/sized.ts";
 import { pause } from "../../platform/testing/wait.ts";
+import { configSet } from "../../servers/redis/config/testing/starts.ts";
 import { NewDirectory, removeTree } from "../restore/new-directory.ts";
 import { addTimelines, limitUnwraps } from "../restore/testing/rate-limit.ts";
 import { BackupRig, replicaOf, shipped } from "../restore/testing/rig.ts";
@@ -355,16 +356,62 @@ test("a base backup that does not fit is not downloaded", async () => {
   await site.promote("older-state", "unknown-erasures");
 });
 
-test("a clock that is far ahead needs consent", async () => {
+test("a clock that may be ahead expires no key without its own consent", async () => {
   const { node, site } = await twoSites();
   const { shift, clock } = shiftedClock();
-  await node.node.close();
+  await node.run("expire", "n", "3000");
+  await Promise.all([node.node.close(), site.stop()]);
   site.deps = { clock };
-  shift.ms = 36 * 86_400_000;
-  await expect(site.promote()).rejects.toThrow(/clock.*older-state/);
-  shift.ms = 34 * 86_400_000;
+  for (shift.ms of [2 * 3_600_000, 365 * 86_400_000])
+    await expect(site.promote("older-state")).rejects.toThrow("--accept clock");
+  const confirmed = Object.assign(new SecondSite(site.objects.objects), { deps: site.deps });
+  confirmed.disk = site.disk.fork({ kind: "kept" });
+  expect((await confirmed.promote("clock")).keys).toBe(0);
+  shift.ms = 0;
+  await site.promote();
+  expect(await site.serving(counter)).toBe(1);
+});
+
+test("a long outage that the standby has timed is not taken for a wrong clock", async () => {
+  const { node, site } = await twoSites();
+  const { shift, clock } = shiftedClock();
+  await Promise.all([node.node.close(), site.stop()]);
+  site.deps = { clock };
+  await site.start().until(({ isStarting }) => isStarting === false);
+  shift.ms = 3 * 86_400_000;
   await site.promote();
 });
+
+test("a backup that rejects this machine's clock does not count as lost", async () => {
+  const { node, site } = await twoSites();
+  await node.node.close();
+  await site.stop();
+  site.objects.fault = () => {
+    throw new StrongroomError("DESTINATION_REFUSED", "", { facts: { rejectsClock: true } });
+  };
+  await expect(site.promote("no-backup")).rejects.toThrow("DESTINATION_REFUSED");
+});
+
+test.for(["allkeys-lru", "noeviction"])(
+  "a standby that is too small evicts no key without consent: %s",
+  async (policy) => {
+    const { rig, node, site } = await twoSites();
+    await configSet(node, "maxmemory", String(1 << 30));
+    await configSet(node, "maxmemory-policy", policy);
+    await node.run("mset", ...Array.from({ length: 16_000 }, (_, n) => [`k${n}`, "v"]).flat());
+    await site.reach(node);
+    await node.node.close();
+    site.request = { indexBytesMax: 1 << 20 };
+    if (policy !== "noeviction") {
+      await expect(site.promote()).rejects.toThrow("--accept evictions");
+      await rig.restore(site.request);
+      expect(rig.warnings.join()).toContain("evict the rest");
+      site.request = { indexBytesMax: 1.25 * (1 << 20) };
+    }
+    expect((await site.promote()).keys).toBe(16_001);
+    expect(site.rig.warnings.join().includes("refuse new keys")).toBe(policy === "noeviction");
+  },
+);
 
 test("a site that is lost under load leaves whole transactions and scripts", async () => {
   const { objects, node, site } = await twoSites();

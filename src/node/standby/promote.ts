@@ -19,7 +19,7 @@ import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
 import { isStandby, isUsed, keyringGroup } from "../../replica/api/data-directory.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
-import { clockGapMsMax } from "../../replica/propose/clock-vote.ts";
+import { clockStepMsMax } from "../../replica/propose/clock-vote.ts";
 import { removeTree } from "../restore/new-directory.ts";
 import { noKekChanges, readKekChanges, removedKekIn } from "../restore/removed-keks.ts";
 import { closingAfter, dropUnusedKeys, openStored } from "../restore/replay.ts";
@@ -97,7 +97,7 @@ async function readToEnd(standby: Standby, request: PromoteRequest, { source }: 
   const first = await standby.orProblem(standby.overview(timelines));
   if (first instanceof StrongroomError) {
     const isWrong = !standby.hasWantedCopy || first.code === "STANDBY_OTHER_DATABASE";
-    if (isWrong || request.expected.length > 0) throw first;
+    if (isWrong || first.facts.rejectsClock || request.expected.length > 0) throw first;
     // A wrong KEK is the better explanation.
     const { machine } = (await standby.open()).replica;
     // The timeline may have been deleted because the database has continued in another one.
@@ -131,13 +131,20 @@ async function readToEnd(standby: Standby, request: PromoteRequest, { source }: 
   return { erasures, kekChanges };
 }
 
-/** A wrong clock would expire keys in what may be the last copy. @throws RESTORE_DIFFERS. */
-function checkClock(source: BackupSource, nowMs: number, timeMs: number): void {
-  if (nowMs - timeMs <= clockGapMsMax) return;
+/**
+ * A clock that is ahead would expire keys in what may be the last copy, and the database would
+ * refuse writes once it was corrected. Only a silence that the standby has timed on the monotonic
+ * clock tells a long outage from such a clock. @throws RESTORE_DIFFERS.
+ */
+function checkClock(source: BackupSource, standby: Standby, timeMs: number): void {
+  const { silence } = standby.directory.marker as Marker;
+  const isTimed = silence !== undefined && silence.record === standby.copy?.position?.record;
+  const nowMs = standby.clock.nowMs();
+  if (nowMs - timeMs - (isTimed ? silence.ms : 0) <= clockStepMsMax) return;
   const text =
     `the standby's state is from ${renderMs(timeMs)}, but keys would expire by this machine's ` +
-    `clock, which shows ${renderMs(nowMs)}`;
-  deviate(source, "older-state", text);
+    `clock, which shows ${renderMs(nowMs)}: correct the clock if it is wrong`;
+  deviate(source, "clock", text);
 }
 
 async function writeDatabase(
@@ -154,7 +161,7 @@ async function writeDatabase(
   const { node, machine, executor, flusher, store } = copy.replica;
   const { keystore, keeper } = node;
   const timeMs = copy.position?.timeMs ?? machine.timeMs;
-  checkClock(source, standby.clock.nowMs(), timeMs);
+  checkClock(source, standby, timeMs);
   const removed = removedKekIn(copy.replica, kekChanges);
   if (removed !== undefined) throw new StrongroomError("STANDBY_KEK_REMOVED", removed);
   removeTree(disk, standby.directory.downloads);
@@ -171,7 +178,8 @@ async function writeDatabase(
   disk.syncDirectory(to);
   const { index } = copy;
   const renewal = { source, group, timeline, index, timeMs, wasCluster, erasures, undone: [] };
-  const restored = await restoreGroup(system, renewal, request, (nodeId, work) =>
+  const target = { ...request, isLastCopy: true };
+  const restored = await restoreGroup(system, renewal, target, (nodeId, work) =>
     closingAfter(async (closers) => {
       // With the index 0, the keyring file is written again from the store.
       const document = { ...keeper.document, nodeId: nodeId ?? node.identity.id, appliedIndex: 0 };

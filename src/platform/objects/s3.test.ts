@@ -115,6 +115,8 @@ test("S3: a refusal names the operation and the object", async () => {
     await expect(call()).rejects.toThrow(`${text}: AccessDenied, status 403`);
   code = "ExpiredToken";
   await expect(store.delete("a")).rejects.toThrow("DESTINATION_REFUSED");
+  code = "RequestTimeTooSkewed";
+  await expect(store.get("a")).rejects.toMatchObject({ facts: { rejectsClock: true } });
 });
 
 test("S3: the startup check accepts credentials that may not delete", async () => {

@@ -298,6 +298,15 @@ function failureOf(error: unknown, what: string): StrongroomError {
     .replace(/\W/g, "")
     .slice(0, 60);
   const detail = `${what}: ${name}${status >= 300 ? `, status ${status}` : ""}`;
+  if (name === "RequestTimeTooSkewed")
+    return new StrongroomError("DESTINATION_REFUSED", detail, {
+      facts: { rejectsClock: true },
+      todo: "this machine's clock differs from the service's, so check `date` and correct it",
+    });
+  if (name === "CERT_HAS_EXPIRED" || name === "CERT_NOT_YET_VALID")
+    return new StrongroomError("DESTINATION_UNTRUSTED", `${detail} by this machine's clock`, {
+      todo: "check `date`, and if it is right, renew the service's certificate",
+    });
   if (isUntrusted(name)) return new StrongroomError("DESTINATION_UNTRUSTED", detail);
   if (status === 507 || /QuotaExceeded|StorageFull/.test(name))
     return new StrongroomError("DESTINATION_FULL", detail);
