@@ -1,7 +1,8 @@
 /**
  * What the database remembers in order to tell an edited startup option from an outdated one: the
- * options of each node's previous start, and the values that have been replaced. Both are rows
- * beside the users, so they are encrypted, replicated, and change together with the settings.
+ * options of each node's previous start, the latest option that any node has read or written, and
+ * the values that have been replaced. All are rows beside the users, so they are encrypted,
+ * replicated, and change together with the settings.
  *
  * Events are ordered by *periods* instead of clocks. A replaced value is stamped with the current
  * period, and a start begins a new one if the current one has any stamp. So a value was replaced
@@ -47,6 +48,8 @@ const replacedRows = "replaced value ";
 const replacedMax = 1024;
 /** Prefix for an `OptionSet` and a node's id. Such a row contains a `Start` as JSON. */
 const startRows = "start with ";
+/** Prefix for an `OptionSet`. Such a row contains `latestOptions` as JSON. */
+const latestRows = "latest options ";
 /** Exists once a leader has stored its parameters. Until then, a missing one is unknown. */
 const parametersRow = "parameters stored";
 /** Until then, the id of the node that was leading when the upgrade began. */
@@ -60,7 +63,9 @@ const fileRow = "acl file";
 
 /** True for the rows that describe the nodes of one group, as opposed to its settings. */
 export const isRowOfNodes = (name: string): boolean =>
-  [startRows, `${fileRow} `, leaderRow, restoredRow].some((prefix) => name.startsWith(prefix));
+  [startRows, latestRows, `${fileRow} `, leaderRow, restoredRow].some((prefix) =>
+    name.startsWith(prefix),
+  );
 
 export class SettingHistory {
   /** Set at startup. A library has its own `id`, because its options are not those of `serve`. */
@@ -180,6 +185,23 @@ export class SettingHistory {
   }
 
   /**
+   * For each setting, the latest option that a node has taken for an edit, or has written to its
+   * file. No node takes it for an edit again, however late it reads it.
+   */
+  latestOptions(set: OptionSet): Start["options"] {
+    const { file, options } = JSON.parse(this.rows.get(latestRows + set) ?? "{}");
+    // 1.0.0-rc.4 loads a file without recording its lines.
+    return new Map(set === "users" && file !== this.rows.get(fileRow) ? [] : options);
+  }
+
+  /** @param text - The ACL file, if it becomes the newest one with the same write. */
+  recordingLatest(set: OptionSet, options: Start["options"], text?: string): RowChange[] {
+    const newest = text === undefined ? this.rows.get(fileRow) : this.hash(text);
+    const record = { options: [...options], ...(set === "users" && { file: newest }) };
+    return changed([this.row(latestRows + set, options.size > 0 ? JSON.stringify(record) : "")]);
+  }
+
+  /**
    * The period for a start that is recorded now, and the changes that begin it.
    * @param isReplacing - True if the same write replaces values.
    */
@@ -222,7 +244,7 @@ export class SettingHistory {
   /** The starts of the original's nodes say nothing about a restored copy, whatever its id. */
   restoring(): RowChange[] {
     const starts = [...this.rows.keys()].filter(
-      (name) => name.startsWith(startRows) || name === leaderRow,
+      (name) => name.startsWith(startRows) || name.startsWith(latestRows) || name === leaderRow,
     );
     return [...starts.map((name) => this.row(name, "")), this.row(restoredRow, "yes")];
   }

@@ -11,7 +11,7 @@ import { requireKnown } from "../known-state.ts";
 import { identityName } from "./group.ts";
 import { type ConfigFile, digestName, storedPasswords, tlsParameters } from "./options.ts";
 import { effective, hidden, inert, inertOfReplicas, shared } from "./parameters.ts";
-import { noteSaved } from "./saved-users.ts";
+import { noteRewritten, noteSaved } from "./saved-users.ts";
 
 type Server = Pick<ServerContext, "settings" | "users" | "engine" | "cluster" | "relays">;
 
@@ -88,6 +88,7 @@ export class ConfigRewriter {
     for (const [name, value] of changes) this.stored.set(name, value);
     for (const name of touched) this.touched.delete(name);
     this.hasStartPassword ||= changes.has(digestName);
+    await noteRewritten(this.server, changes);
     if (lines !== null) await noteSaved(this.server, lines);
   }
 }

@@ -1,17 +1,36 @@
 /**
  * Records the file that ACL LOAD has read, or that ACL SAVE or CONFIG REWRITE has written. Hazard:
- * the next start could mistake its lines for an operator's edits, and undo later commands.
+ * a later start could mistake its lines for an operator's edits, and undo later commands.
  * @module
  */
 import { defaultName, type UserChange, type UserDirectory } from "../../../state/acl/directory.ts";
-import { type Start, startOf } from "../../../state/acl/setting-history.ts";
+import { passwordSetting, type Start, startOf } from "../../../state/acl/setting-history.ts";
 import type { User } from "../../../state/acl/user.ts";
 import type { RowChange } from "../../../state/keyspace/stored-rows.ts";
 import type { ServerContext } from "../context.ts";
+import { normalized } from "./group.ts";
+import { digestName } from "./options.ts";
 import { credentialsOf, lineOptions, withCredentials } from "./startup-lines.ts";
+import { storedNames } from "./startup-options.ts";
 
-function recording({ history }: UserDirectory, text: string, start: Start): RowChange[] {
-  return [...history.recording("users", start), ...history.recordingFile(text, true)];
+type Server = Pick<ServerContext, "users" | "cluster" | "relays">;
+
+function recording(users: UserDirectory, text: string, start: Start): RowChange[] {
+  const { history } = users;
+  return [
+    ...history.recording("users", start),
+    ...history.recordingFile(text, true),
+    ...history.recordingLatest("users", lineOptions(users, text), text),
+  ];
+}
+
+/**
+ * The file has been written, so a failure is not the command's. The next start then finds edits,
+ * which are overruled if commands have replaced them.
+ */
+async function record({ users, cluster, relays }: Server, rows: () => RowChange[]): Promise<void> {
+  const atLeader = relays ? cluster?.view.changeUsers.bind(cluster.view) : undefined;
+  await users.update(() => ({ rows: rows() }), atLeader).catch(() => {});
 }
 
 /**
@@ -38,18 +57,36 @@ export function loadUsers(
 
 /**
  * Records that a file contains the current users. The lines of the previous start are kept too, so
- * a tool that puts that file back changes nothing. If this fails, the next start finds edited
- * lines, which are overruled if commands have replaced them.
+ * a tool that puts that file back changes nothing.
  */
-export async function noteSaved(
-  { users, cluster, relays }: Pick<ServerContext, "users" | "cluster" | "relays">,
-  text: string,
-): Promise<void> {
-  const atLeader = relays ? cluster?.view.changeUsers.bind(cluster.view) : undefined;
-  const plan = () => {
+export function noteSaved(server: Server, text: string): Promise<void> {
+  const { users } = server;
+  return record(server, () => {
     const { period, options } = users.history.previousStart("users") ?? startOf(0);
-    const start = { ...startOf(period, options), known: lineOptions(users, text) };
-    return { rows: recording(users, text, start) };
-  };
-  await users.update(plan, atLeader).catch(() => {});
+    return recording(users, text, { ...startOf(period, options), known: lineOptions(users, text) });
+  });
+}
+
+/**
+ * Records the values that CONFIG REWRITE has written. A flag or a variable can hide them for many
+ * starts, and they must not count as edits when it is removed.
+ */
+export function noteRewritten(server: Server, values: ReadonlyMap<string, string>): Promise<void> {
+  const { history } = server.users;
+  const password = values.get(digestName);
+  const parameters = [...values]
+    .filter(([name]) => storedNames.includes(name))
+    .map(([name, value]) => [name, history.digestOf(normalized(name, value))] as const);
+  return record(server, () => [
+    ...history.recordingLatest(
+      "parameters",
+      new Map([...history.latestOptions("parameters"), ...parameters]),
+    ),
+    ...(password
+      ? history.recordingLatest(
+          "password",
+          new Map([[passwordSetting, history.digestOf(password)]]),
+        )
+      : []),
+  ]);
 }

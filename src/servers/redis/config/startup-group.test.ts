@@ -7,6 +7,8 @@ import { closeAll, inStep, leaderOf, TestCluster } from "../../../cluster/testin
 import type { TestNode } from "../../../node/testing/harness.ts";
 import { systemScheduler } from "../../../platform/process/scheduler.ts";
 import { pause, until } from "../../../platform/testing/wait.ts";
+import { parseFile } from "../acl-file.ts";
+import { loadUsers } from "./saved-users.ts";
 import {
   accepted,
   type Configuration,
@@ -68,6 +70,79 @@ test.each([
     await inStep(nodes);
   }
   expect(await everywhere(versionsOf)).toBe(expected.repeat(4));
+});
+
+// The steps are as above, and `=c` is CONFIG SET.
+test.each([
+  ["0a =c 1c+ 1c 1a", "c"],
+  ["0a 1a 0b =c 1a 1b", "c"],
+  ["0a 0b 1b+ 1a 0a", "a"],
+  ["0a 1a 1b 1b 1a", "a"],
+])("group options: %s leaves the password %s", async (steps, expected) => {
+  for (const [number, password, sign] of steps.split(" ")) {
+    if (number === "=") await configSet(nodes[0], "requirepass", password);
+    else await startWith(nodes[Number(number)], { password, isJoining: sign === "+" });
+    await inStep(nodes);
+  }
+  expect(await everywhere((node) => accepted(node, ..."abc"))).toBe(expected);
+});
+
+/** Starts all nodes with one file, and then loads another one only through the leader. */
+async function loadAtLeader(started: string[], loaded: string[]) {
+  for (const node of nodes) await startWith(node, { users: started });
+  const { users } = nodes[0].node.engine;
+  const text = fileOf(loaded);
+  await loadUsers(users, parseFile("", text, users.options, users.host.sha256).users, text);
+  return users;
+}
+
+test("group options: a line that a node has never read undoes no revocation", async () => {
+  const lines = ["leaver on >x", "guest on nopass", "certified on", "closed on nopass"];
+  const users = await loadAtLeader([], lines);
+  await users.set("leaver", ["off"]);
+  await users.set("closed", [">y"]);
+  await users.delete(["guest", "certified"]);
+  await startWith(nodes[1], { users: [...lines, "new on nopass"].map((line) => `${line} +get`) });
+  const logins = ["leaver x", "guest x", "closed x", "closed y", "new x"];
+  expect(await everywhere((node) => accepted(node, ...logins))).toBe("closed y,new x");
+  expect(users.get("certified")).toBeUndefined();
+});
+
+test("group options: a forgotten revocation holds for a line that a node lacked", async () => {
+  const users = await loadAtLeader([], ["leaver on >x", "edited on >x", "app on >x"]);
+  await users.delete(["leaver", "edited"]);
+  // Each round is later than the revocation, so the latter is the first to be forgotten.
+  for (const round of ["first", "second"]) {
+    const names = Array.from({ length: 400 }, (_, n) => `${round}${n}`);
+    const text = fileOf(names.map((name) => `${name} on >x`));
+    const found = parseFile("", text, users.options, users.host.sha256).users;
+    await users.update(() => ({ users: found, rows: users.history.nextPeriod(true).changes }));
+    await users.delete(names);
+  }
+  await inStep(nodes);
+  await startWith(nodes[1], { users: ["leaver on >x", "edited on >x +get", "app on >y"] });
+  const logins = ["leaver x", "edited x", "app x", "app y"];
+  expect(await everywhere((node) => accepted(node, ...logins))).toBe("app y");
+});
+
+test("group options: a rolling restart removes what only one node has loaded", async () => {
+  const loaded = ["app on >x >y", "guest on >x", "changed on >x"];
+  const users = await loadAtLeader(["app on >x"], loaded);
+  await users.set("changed", ["+get"]);
+  const edited = { users: ["app on >x", "new on >x"] };
+  await startWith(nodes[1], edited);
+  await startWith(nodes[0], edited);
+  const logins = ["app x", "app y", "guest x", "changed x", "new x"];
+  expect(await everywhere((node) => accepted(node, ...logins))).toBe("app x,new x");
+});
+
+test("group options: a late file keeps a user whom a command has created again", async () => {
+  for (const node of nodes) await startWith(node, { users: ["app on >x"] });
+  await startWith(nodes[0], { users: [] });
+  await nodes[0].node.engine.users.set("app", ["on", ">y"]);
+  await startWith(nodes[1], { users: ["app on >x"] });
+  await startWith(nodes[1], { users: [] });
+  expect(await everywhere((node) => accepted(node, "app x", "app y"))).toBe("app y");
 });
 
 test("group options: an edit that waits for the leader gives way to a later command", async () => {

@@ -42,6 +42,7 @@ export function lineOptions({ history, host }: UserDirectory, text: string): Map
 /**
  * @param line - The user as the edited line describes it.
  * @param stored - The user as it is now, if it exists.
+ * @param known - The options of the lines that are no edit, separated by spaces.
  * @returns the user after the edit, or undefined if it stays deleted.
  */
 export function afterEdit(
@@ -49,10 +50,10 @@ export function afterEdit(
   line: User,
   stored: User | undefined,
   previous: Start,
+  known: string,
 ): User | undefined {
-  const name = userSetting(line.name);
-  const started = previous.options.get(name)?.split(" ") ?? [];
-  const former = [...started, ...(previous.known.get(name)?.split(" ") ?? [])];
+  const started = previous.options.get(userSetting(line.name))?.split(" ") ?? [];
+  const former = [...started, ...known.split(" ")];
   const isIn = (words: readonly string[], one: string) => words.includes(history.digestOf(one));
   const present = credentialsOf(stored);
   const listed = credentialsOf(line);

@@ -40,6 +40,8 @@ export interface StartingNode {
 export interface Decision extends Offer {
   readonly set: OptionSet;
   readonly verdict: Verdict;
+  /** True if the option is a change, even if it happens to ask for the stored value. */
+  readonly isEdit: boolean;
   /** The stored value on which the verdict is based. */
   readonly before: string;
   /** The value to store if the option applies. For a line, it may differ from `wanted`. */
@@ -57,10 +59,14 @@ export function optionsOf(offers: readonly Offer[]): Map<string, string> {
 export class StartupPlan {
   private readonly node: StartingNode;
   private readonly options: StartupOptions;
+  /** See `SettingHistory.latestOptions`. The names of all sets are distinct. */
+  private readonly latest: Start["options"];
 
   constructor(node: StartingNode, options: StartupOptions) {
     this.node = node;
     this.options = options;
+    const sets = ["password", "users", "parameters"] as const;
+    this.latest = new Map(sets.flatMap((set) => [...this.users.history.latestOptions(set)]));
   }
 
   private get users() {
@@ -82,12 +88,15 @@ export class StartupPlan {
 
   /**
    * Every start records its parameters, so a node with that record has lacked the other parts.
-   * After a restore, that start may only have inspected the data, so it does not count.
+   * After a restore, that start may only have inspected the data, so it counts only for a part
+   * that cannot be outdated.
+   * @param isNew - True if the database has never had that part.
    */
-  private previousStart(set: OptionSet): Start | null {
+  private previousStart(set: OptionSet, isNew = false): Start | null {
     const { history } = this.users;
+    const mayPredateRestore = history.isRestored && !isNew;
     if (this.node.isJoining) return null;
-    const hasStarted = history.previousStart("parameters") !== null && !history.isRestored;
+    const hasStarted = history.previousStart("parameters") !== null && !mayPredateRestore;
     return history.previousStart(set) ?? (hasStarted ? startOf(0) : null);
   }
 
@@ -100,20 +109,30 @@ export class StartupPlan {
   private decided(set: OptionSet, offer: Offer, verdict: Verdict): Decision {
     const after = offer.wanted();
     const before = offer.stored();
-    return { ...offer, set, before, after, verdict: after === before ? "agrees" : verdict };
+    const isEdit = verdict === "applies";
+    return { ...offer, set, before, after, isEdit, verdict: after === before ? "agrees" : verdict };
+  }
+
+  /** The options of a setting that are no edit, apart from the previous one. */
+  private knownOf(name: string, previous: Start | FirstStart): string {
+    const own = typeof previous === "string" ? undefined : previous.known.get(name);
+    return [own ?? [], this.latest.get(name) ?? []].flat().join(" ");
   }
 
   private judged(set: OptionSet, offer: Offer, previous: Start | FirstStart): Decision {
     const { name, option } = offer;
     const replacedIn = this.users.history.replacedIn(name, offer.wanted());
-    return this.decided(set, offer, verdictOf({ name, option, replacedIn }, previous));
+    const known = this.knownOf(name, previous);
+    return this.decided(set, offer, verdictOf({ name, option, known, replacedIn }, previous));
   }
 
   private ofPassword(password: string): Decision {
-    const isUnset = !this.users.rows.has(defaultName) && !this.node.isJoining;
-    const first = isUnset ? "startup" : this.firstStart("unless-replaced");
-    const offer = passwordOffer(this.users, password);
-    return this.judged("password", offer, this.previousStart("password") ?? first);
+    const { users } = this;
+    const offer = passwordOffer(users, password);
+    const isNew = users.history.replacedIn(offer.name, password) === null;
+    const isUnset = !users.rows.has(defaultName) || (isNew && users.storedDefault().nopass);
+    const first = isUnset && !this.node.isJoining ? "startup" : this.firstStart("unless-replaced");
+    return this.judged("password", offer, this.previousStart("password", isNew) ?? first);
   }
 
   private ofFile(file: UserFile, openChannels: boolean): Decision[] {
@@ -122,10 +141,9 @@ export class StartupPlan {
     const hasPassword = this.options.password !== undefined;
     const lines = lineOffers(users, file, { openChannels, hasPassword });
     const options = optionsOf(lines);
-    const recorded = this.previousStart("users");
-    // A file that the group already knows has no edits, even if this node has no record of it.
+    const recorded = this.previousStart("users", !history.hasFile);
     const previous = history.knowsFile(file.text)
-      ? { ...startOf(0, options), overruled: recorded?.overruled ?? new Set<string>() }
+      ? this.ofKnownFile(options, recorded ?? startOf(0))
       : recorded;
     const rules = users.all.filter(isAuditRule).map(({ name }) => name);
     const unlisted = [...users.storedRules.keys()]
@@ -143,12 +161,24 @@ export class StartupPlan {
     return [...lines, ...(listsAll ? unlisted : [])].map((one) => this.judged("users", one, first));
   }
 
+  /**
+   * A file that the group already knows has no edits, even if this node has no record of it. The
+   * exception is a line of this node that is still the latest one, because the node that read the
+   * file first has never had that line. @returns the start to compare the file with.
+   */
+  private ofKnownFile(options: Start["options"], recorded: Start): Start {
+    const isLatest = ([name, option]: [string, string]) => this.latest.get(name) === option;
+    const unnoticed = [...recorded.options, ...recorded.known].filter(isLatest);
+    return { ...recorded, options: new Map([...options, ...unnoticed]), known: new Map() };
+  }
+
   private ofLine(line: Offer, previous: Start): Decision {
     const decision = this.judged("users", line, previous);
     if (decision.verdict !== "applies") return decision;
     const name = userOf(line.name);
     const wanted = User.parse(name, decision.after) as User;
-    const edited = afterEdit(this.users, wanted, storedUser(this.users, name), previous);
+    const known = this.knownOf(line.name, previous);
+    const edited = afterEdit(this.users, wanted, storedUser(this.users, name), previous, known);
     const after = edited?.toString() ?? "";
     return after === decision.before
       ? { ...decision, verdict: "overruled" }

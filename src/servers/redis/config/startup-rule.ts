@@ -7,6 +7,9 @@
  * B to the file, and CONFIG SET then revokes B in favor of C. At the next start, the option differs
  * from the previous one, but B has been replaced since, so C stays.
  *
+ * An edit counts once. If another node has already read it, or the database has written it to the
+ * file itself, the option is *known*, and no change.
+ *
  * Hazard: without a previous start, a node cannot tell which side is later. `FirstStart` says what
  * it does then. See docs/decisions/0700-latest-change-wins.md.
  * @module
@@ -27,12 +30,14 @@ interface Difference {
   readonly name: string;
   /** The digest of the option, or undefined if there is no option, which asks for the default. */
   readonly option: string | undefined;
+  /** Options that are no edit, separated by spaces. */
+  readonly known: string;
   /** The period in which the database last replaced the wanted value, or null. */
   readonly replacedIn: number | null;
 }
 
 export function verdictOf(
-  { name, option, replacedIn }: Difference,
+  { name, option, known, replacedIn }: Difference,
   previous: Start | FirstStart,
 ): Verdict {
   if (typeof previous === "string") {
@@ -41,6 +46,6 @@ export function verdictOf(
     return isLater ? "applies" : "overruled";
   }
   if (option === previous.options.get(name)) return option === undefined ? "agrees" : "overruled";
-  if (option !== undefined && option === previous.known.get(name)) return "overruled";
+  if (option !== undefined && ` ${known} `.includes(` ${option} `)) return "overruled";
   return replacedIn !== null && replacedIn >= previous.period ? "overruled" : "applies";
 }

@@ -10,7 +10,8 @@ import { MemoryDisk } from "../../../platform/testing/memory-disk.ts";
 import { pause } from "../../../platform/testing/wait.ts";
 import type { UserDirectory } from "../../../state/acl/directory.ts";
 import { parseFile } from "../acl-file.ts";
-import { loadUsers, noteSaved } from "./saved-users.ts";
+import { digestName } from "./options.ts";
+import { loadUsers, noteRewritten, noteSaved } from "./saved-users.ts";
 import {
   accepted,
   type Configuration,
@@ -80,6 +81,27 @@ test.each([
     else await start(step === "-" ? {} : { parameters: { maxmemory: step } });
   }
   expect(parameterOf(node, "maxmemory")).toBe(expected);
+});
+
+test("startup options: a rewritten value is no edit when a flag stops hiding it", async () => {
+  const flags = { password: "a", parameters: { [policy]: "volatile-ttl" } };
+  const file = { password: "b", parameters: { [policy]: "allkeys-lru" } };
+  const values = () => [accepted(node, ..."abcd"), parameterOf(node, policy)];
+  await start(flags);
+  await configSet(node, "requirepass", "b");
+  await configSet(node, policy, "allkeys-lru");
+  const written = new Map([
+    [digestName, digestOf("b")],
+    [policy, "allkeys-lru"],
+  ]);
+  await noteRewritten({ users, cluster: null, relays: false }, written);
+  await configSet(node, "requirepass", "c");
+  await configSet(node, policy, "noeviction");
+  for (const configuration of [flags, file, file]) await start(configuration);
+  expect(values()).toEqual(["c", "noeviction"]);
+  await start({ password: "d" });
+  await start(file);
+  expect(values()).toEqual(["d", "allkeys-lru"]);
 });
 
 test("startup options: thresholds follow the rule, and databases only grows", async () => {
@@ -298,6 +320,29 @@ test("restore: a database that never had a password gets the configured one", as
   await start({ password: "a", prefer: "stored" });
   expect(accepted(node, "a", "any")).toBe("a");
 });
+
+test.each([
+  ["was open", "a", []],
+  ["had removed that password", "a,any", ["a", ""]],
+])("restore: with a configured password, a database that %s admits %s", async (_, logins, set) => {
+  await users.set("default", ["-flushall"]);
+  for (const password of set) await configSet(node, "requirepass", password);
+  await restore();
+  await start({ password: "a", prefer: "stored" });
+  expect(accepted(node, "a", "any")).toBe(logins);
+});
+
+test.each([undefined, "stored", "startup"] as const)(
+  "restore: a first password or ACL file that is added later is an edit, with prefer %s",
+  async (prefer) => {
+    await configSet(node, "requirepass", "a");
+    await users.set("manual", ["on", ">x"]);
+    await restore();
+    await start({});
+    await start({ password: "b", users: ["app on >x"], ...(prefer && { prefer }) });
+    expect(accepted(node, "a", "b", "app x", "manual x")).toBe("b,app x,manual x");
+  },
+);
 
 test("upgrade: the first start of a database from rc.4 changes no effective value", async () => {
   const name = "hash-max-listpack-entries";

@@ -42,6 +42,7 @@ const waitMsMax = 5000;
 /** After this time, a leader stores its own parameters instead of those of the former leader. */
 const upgradeMsMax = 3_600_000;
 const labelsMax = 20;
+const revokedMax = 16;
 
 interface StartupNode extends StartingNode {
   readonly cluster: Pick<ClusterMembership, "leads" | "leader" | "changeUsers" | "peers"> | null;
@@ -211,33 +212,43 @@ export class StartupSettings {
     return this.users.update(plan, write);
   }
 
-  private recording(set: OptionSet, period: number): RowChange[] {
+  /** @param newest - The ACL file, if it becomes the group's newest one. */
+  private recording(set: OptionSet, period: number, newest?: string): RowChange[] {
+    const { history } = this.users;
     const decisions = this.decisions.filter((one) => one.set === set);
-    const previous = this.node.isJoining ? null : this.users.history.previousStart(set);
+    const options = optionsOf(decisions);
+    const previous = this.node.isJoining ? null : history.previousStart(set);
     const wasInEffect = ({ name, option }: Decision): boolean =>
       option !== undefined &&
       option === previous?.options.get(name) &&
       !previous.overruled.has(name);
     const overruled = decisions.filter((one) => one.verdict === "overruled" && !wasInEffect(one));
-    return this.users.history.recording(set, {
-      ...startOf(period, optionsOf(decisions)),
+    const start = {
+      ...startOf(period, options),
       overruled: new Set(overruled.map(({ name }) => name)),
-      ...(set === "password" && { known: this.revokedOption(decisions[0]) }),
-    });
+      ...(set === "password" && { known: this.revokedOptions(decisions[0]) }),
+    };
+    const latest = new Map(history.latestOptions(set));
+    for (const [name, former] of previous ? [...previous.options, ...previous.known] : [])
+      if (latest.get(name) === former && options.get(name) !== former) latest.delete(name);
+    for (const edit of optionsOf(decisions.filter(({ isEdit }) => isEdit))) latest.set(...edit);
+    return [...history.recording(set, start), ...history.recordingLatest(set, latest, newest)];
   }
 
   /**
-   * Remembers a password option that was outdated when another one replaced it. That one may be a
-   * flag for a single start, after which the return to the file is no rollback.
+   * Remembers the password options that were outdated when another one replaced them. That one may
+   * be a flag for a single start, after which the return to the file is no rollback.
    */
-  private revokedOption({ name, option, verdict, before }: Decision): ReadonlyMap<string, string> {
+  private revokedOptions({ name, option, verdict, before }: Decision): ReadonlyMap<string, string> {
     const { history } = this.users;
     const { options, known } = history.previousStart("password") ?? startOf(0);
-    const former = options.get(name);
-    const wasValid = before.split(",").some((digest) => history.digestOf(digest) === former);
-    if (verdict === "applies" && former !== undefined && former !== option && !wasValid)
-      return known.size > 0 ? known : options;
-    return verdict === "agrees" && known.get(name) === option ? new Map() : known;
+    const valid = before.split(",").map((digest) => history.digestOf(digest));
+    const former = verdict === "applies" ? [options, history.latestOptions("password")] : [];
+    const revoked = [known, ...former]
+      .flatMap((one) => one.get(name)?.split(" ") ?? [])
+      .filter((one) => !valid.includes(one) && (one !== option || verdict === "overruled"));
+    const kept = [...new Set(revoked)].slice(-revokedMax);
+    return new Map(kept.length > 0 ? [[name, kept.join(" ")]] : []);
   }
 
   private async storeUsers(): Promise<void> {
@@ -272,8 +283,9 @@ export class StartupSettings {
     const { period, changes: rows } = history.nextPeriod(edits.length + replaced.length > 0);
     if (password !== undefined) rows.push(...this.recording("password", period));
     if (file !== undefined) {
-      rows.push(...history.recordingFile(file.text, this.isNewest(file.text, lines.length > 0)));
-      rows.push(...this.recording("users", period));
+      const isNewest = this.isNewest(file.text, lines.length > 0);
+      rows.push(...history.recordingFile(file.text, isNewest));
+      rows.push(...this.recording("users", period, isNewest ? file.text : undefined));
     }
     return { users, replaced, rows };
   }
