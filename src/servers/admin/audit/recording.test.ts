@@ -118,6 +118,28 @@ test("audit: an answer names those who touched the key, and nobody else", async 
   expect((await machine.who("public")).accesses).toEqual([]);
 });
 
+test.each(["GET public", "SET public 1"])(
+  "audit: a login inside a transaction does not hide whose permissions were used: %s",
+  async (other) => {
+    const machine = await new AuditedMachine().start();
+    await machine.addRule("customer:*", { users: "support*" });
+    await machine.run("probe", ["PING"], "+ping");
+    const script = ["EVAL_RO", "return redis.call('STRLEN', ARGV[1])", "0", key];
+    const flush = other.startsWith("SET") ? ["FLUSHDB"] : [];
+    const queued = ["AUTH probe secret", other, `GET ${key}`, script, ...flush, "SLOWLOG GET"];
+    await machine.run("support", ["MULTI", ...queued, "EXEC", `DEL ${key}`]);
+    const answer = await machine.who(key);
+    expect(brief(answer.accesses)).toEqual([
+      "probe write del denied",
+      "support read get ok",
+      "support read strlen ok",
+    ]);
+    expect(brief(answer.possible)).toEqual(flush.map(() => "support any flushdb ok"));
+    const denial = machine.lines.find(({ what }) => what === "slowlog|get");
+    expect(denial).toMatchObject({ user: "probe", code: "NOPERM" });
+  },
+);
+
 test("audit: a script is recorded even if its client has gone before it runs", async () => {
   const machine = await audited();
   const connection = await machine.connect("ada");

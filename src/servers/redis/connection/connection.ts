@@ -19,6 +19,7 @@ import { RespParser } from "../../../resp/parser.ts";
 import type { BufferPool } from "../../../resp/pool.ts";
 import type { Reply } from "../../../resp/reply.ts";
 import type { RespWriter } from "../../../resp/writer.ts";
+import type { User } from "../../../state/acl/user.ts";
 import { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
 import type { ScriptDenial } from "../../../state/machine/script-permissions.ts";
@@ -67,6 +68,9 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
   readonly relayed: boolean;
   readonly transport: Transport;
   readonly totals = { commands: 0, reads: 0, inputBytes: 0, outputBytes: 0 };
+  /** The user who has sent EXEC, while the transaction runs. */
+  private execUser: User | null = null;
+  private runsQueuedData = false;
   private isRevoked = false;
   /** Null unless the node is stopping. */
   private draining: Draining | null = null;
@@ -118,8 +122,12 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
     return this.dispatch.scriptUser;
   }
 
+  get actingUser(): User {
+    return (this.runsQueuedData && this.execUser) || this.session.user;
+  }
+
   get userName(): string {
-    return this.session.user.name;
+    return this.actingUser.name;
   }
 
   get lacksReplicas(): boolean {
@@ -143,6 +151,8 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
   }
 
   runsQueued(command: QueuedCommand): void {
+    this.execUser ??= this.session.user;
+    this.runsQueuedData = command.spec !== null;
     noteQueued(this.server, this, command);
   }
 
@@ -151,6 +161,7 @@ export class Connection implements Client, RelayedConnection, ParkedConnection {
   }
 
   endsTransaction(): void {
+    this.execUser = null;
     showExec(this.server, this);
   }
 
