@@ -6,6 +6,7 @@
 import { dirname, join } from "node:path";
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk, Volumes } from "../base/ports.ts";
+import { lastLineOf } from "./chain.ts";
 import { AuditLog, type AuditLogOptions } from "./log.ts";
 import type { Volume } from "./volume.ts";
 
@@ -39,6 +40,31 @@ function unusable({ file }: AuditPlace, why: string, cause?: unknown): Strongroo
   return new StrongroomError(code, why, { cause });
 }
 
+const lineStart = '{"time":"';
+const sampleBytes = 4096;
+
+/**
+ * True for a file that appended lines would corrupt, such as a key under another name. A crash can
+ * leave zeros or part of a line in a log, so those do not count.
+ */
+function holdsOtherData(disk: Disk, path: string, bytes: number): boolean {
+  const sample = Buffer.alloc(Math.min(bytes, sampleBytes));
+  try {
+    const file = disk.open(path, { mode: "read" });
+    try {
+      file.read(sample, 0);
+    } finally {
+      file.close();
+    }
+  } catch (error) {
+    // The node may have no other access to its log than to append.
+    if ((error as NodeJS.ErrnoException).code === "EACCES") return false;
+    throw error;
+  }
+  const text = sample.toString("latin1").replaceAll("\0", "").trim();
+  return !text.includes(lineStart) && !lineStart.startsWith(text) && lastLineOf(disk, path) === null;
+}
+
 /**
  * Opens the audit log of a node.
  * @returns null if it is off.
@@ -61,6 +87,8 @@ export async function openAuditLog(
     const found = disk.status(path);
     if (found !== null && found.kind !== "file")
       throw unusable(place, `${given} is not a regular file`);
+    if (file !== undefined && found !== null && holdsOtherData(disk, path, found.bytes))
+      throw unusable(place, `${given} holds other data, which the log would corrupt`);
     const log = new AuditLog({ ...options, path, volume: volumeAt(path) });
     await log.open().catch(async (error) => {
       await log.close();

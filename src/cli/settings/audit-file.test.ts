@@ -38,3 +38,9 @@ test("audit log: a link to a key is refused, but the operator's own variable is 
   await expect(check(link, { kek: `file:${key}` })).rejects.toThrow("name the same file");
   await check(link, {}, { AUDIT_FILE: link });
 });
+
+test("audit log: the folders of the nodes are refused, unlike the rest of the state", async () => {
+  const flags = { "state-dir": "/a/state" };
+  await expect(check("/a/state/nodes/x/data.json", flags)).rejects.toThrow("the node's own files");
+  await check("/a/state/nodes.jsonl", flags);
+});

@@ -3,12 +3,15 @@
  * lines to that file, which destroys a key.
  * @module
  */
+import { dirname } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
 import { splitSpec } from "../../crypto/kek/spec.ts";
+import { stateFolderOf } from "../../node/state-directory.ts";
 import { placeOf } from "../../platform/volumes/volumes.ts";
 import type { Setting } from "../../settings/spec.ts";
 import { settingNames, settingTable } from "../../settings/table.ts";
 import type { CliContext } from "../context.ts";
+import { isInside } from "../paths.ts";
 import type { Settings } from "./resolve.ts";
 
 type Context = Pick<CliContext, "volumes" | "environment">;
@@ -52,7 +55,21 @@ function namedFiles(context: Context, settings: Settings): NamedFile[] {
   ];
 }
 
-/** Follows symbolic links. @throws CONFIG_INVALID. */
+/** The node's files there may not exist yet. @throws CONFIG_INVALID. */
+async function checkStateFolders({ volumes }: Context, settings: Settings, path: string) {
+  if (settings["state-dir"] === "") return;
+  const folders = dirname(stateFolderOf(settings["state-dir"], settings["data-dir"]));
+  if (isInside(path, (await placeOf(volumes, folders)).path))
+    throw new StrongroomError(
+      "CONFIG_INVALID",
+      `audit-log is in ${folders}, which holds the node's own files. Choose a file outside it`,
+    );
+}
+
+/**
+ * Follows symbolic links. `openAuditLog` recognizes a hard link by its contents.
+ * @throws CONFIG_INVALID.
+ */
 export async function checkAuditFile(context: Context, settings: Settings): Promise<void> {
   const given = settings["audit-log"];
   if (given === undefined || given === "off") return;
@@ -66,4 +83,5 @@ export async function checkAuditFile(context: Context, settings: Settings): Prom
       `audit-log and ${option} name the same file, which the audit log would corrupt. Give ` +
         "audit-log a file of its own",
     );
+  await checkStateFolders(context, settings, own.path);
 }
