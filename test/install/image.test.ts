@@ -65,6 +65,7 @@ test.each([
   await node.untilPrinted("is ready");
   expect(await check(`redis-cli -p ${port} ping`)).toMatch(/^0 NOAUTH/);
   expect(node.output).toContain("discards all data");
+  expect(node.output).not.toContain("health check asks");
   expect(existsSync(join(top, "data/data/log"))).toBe(true);
   expect((await node.stop()).status).toBe(0);
 });
@@ -79,7 +80,8 @@ test("entry point: an import finds the node whose port and directory come from f
   const file = join(top, "appendonly.aof");
   writeFileSync(file, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n");
   expect(await check(`strongroom import ${file}`, variables)).toMatch(/^0 /);
-  expect(await check(`redis-cli -p ${port} get k`)).toBe("0 v\n");
+  expect(await check(`redis-cli -p ${port} --sni redis get k`)).toBe("0 v\n");
+  expect(node.output).toContain("health check asks port 6383");
   expect((await node.stop()).status).toBe(0);
 });
 

@@ -20,7 +20,7 @@ import { askPassword } from "./prompt.ts";
 import { runSession } from "./run.ts";
 import { Session, type SessionOptions, titleOf } from "./session.ts";
 
-const withValue = "-h -p -s -t -a --pass --user -u -n --cacert --cert --key".split(" ");
+const withValue = "-h -p -s -t -a --pass --user -u -n --cacert --cert --key --sni".split(" ");
 const switches = [
   ..."-e --raw --no-raw --tls --askpass -v --version --help".split(" "),
   // The client never warns, always follows redirections, and always verifies certificates.
@@ -92,7 +92,7 @@ function targetOf(context: CliContext, given: Given): SessionOptions {
   const { VALKEYCLI_AUTH, REDISCLI_AUTH } = context.environment;
   const password = given["-a"] ?? VALKEYCLI_AUTH ?? REDISCLI_AUTH;
   return {
-    address: { host, port, tls, pinned, path: given["-s"] },
+    address: { host, port, tls, pinned, path: given["-s"], serverName: given["--sni"] },
     login: password === undefined ? [] : [...(user === undefined ? [] : [user]), password],
     database: given["-n"] ?? "0",
   };

@@ -16,6 +16,7 @@ import { hasPassword, type Settings } from "../settings/resolve.ts";
 import {
   bitnamiVolumes,
   endsWithContainer,
+  imageHealthPort,
   isOccupied,
   isOnVolumeOf,
   mountOf,
@@ -146,6 +147,18 @@ export function volumeWarnings(container: Container, settings: Settings): string
   return [
     `${lost(stateDir)} the audit log and the protection against an old copy of the data. The ` +
       `data itself is kept (${guide})`,
+  ];
+}
+
+/** The image's health check sees only the environment, and not the flags or the file. */
+export function healthCheckWarnings({ environment }: CliContext, settings: Settings): string[] {
+  const checked = Number(environment.STRONGROOM_HEALTH_PORT ?? imageHealthPort);
+  const port = settings["health-port"];
+  if (port === checked) return [];
+  const todo = port === 0 ? "enable the health port" : `set STRONGROOM_HEALTH_PORT=${port}`;
+  return [
+    `the image's health check asks port ${checked}, so it will not reach this node: ${todo}, ` +
+      `unless the service has a health check of its own (${guide})`,
   ];
 }
 

@@ -16,6 +16,7 @@ import { holdsData, isStandby, isUsed } from "../../replica/api/data-directory.t
 import { isInside } from "../paths.ts";
 
 const redisPort = 6379;
+export const imageHealthPort = "6383";
 
 const redisVolume = ({ root }: Container): string => join(root, "data");
 /** Redis's files are plaintext, so the data gets its own directory, as with `dir /data`. */
@@ -43,7 +44,7 @@ export function redisDirectory(container: Container): string {
 /** Flags that do not depend on the volumes. */
 export function imageFlags({ root }: Container) {
   const stateDir = join(root, "var/lib/strongroom-state/state");
-  return { "state-dir": stateDir, bind: ["*", "-::*"], "health-port": "6383" };
+  return { "state-dir": stateDir, bind: ["*", "-::*"], "health-port": imageHealthPort };
 }
 
 /** The mount that contains the path, or null if it is in the container's own file system. */

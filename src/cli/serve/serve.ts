@@ -25,7 +25,7 @@ import type { Risk } from "../../servers/admin/doctor/risks.ts";
 import type { OldFiles } from "../../servers/redis/old-files.ts";
 import type { RedisServer } from "../../servers/redis/server/server.ts";
 import type { CliContext } from "../context.ts";
-import { volumeWarnings, withHostAdvice } from "../image/checks.ts";
+import { healthCheckWarnings, volumeWarnings, withHostAdvice } from "../image/checks.ts";
 import { defaultKeyFile, defaultKeyPath } from "../key-file.ts";
 import { checkAuditFile } from "../settings/audit-file.ts";
 import { checkMemory, checkSettings, warningsOf } from "../settings/check.ts";
@@ -362,8 +362,10 @@ export async function serve<Node extends ServedNode>(
   const settings = withKek(context, request);
   await checkAuditFile(context, settings);
   for (const warning of warningsOf(settings)) logger.warn(warning);
-  if (context.container !== undefined)
+  if (context.container !== undefined) {
     for (const warning of volumeWarnings(context.container, settings)) logger.warn(warning);
+    for (const warning of healthCheckWarnings(context, settings)) logger.warn(warning);
+  }
   const auditLog = await openAudit(context, settings, logger);
   const audit = auditLog ?? noAudit;
   const closers: Close[] = [() => auditLog?.close()];

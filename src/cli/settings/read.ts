@@ -73,6 +73,11 @@ export function settingsOf(
   const path = options.config ?? context.environment.STRONGROOM_CONFIG;
   if (path === "")
     throw new StrongroomError("CONFIG_INVALID", "--config or STRONGROOM_CONFIG: must not be empty");
+  if (path === "-")
+    throw new StrongroomError(
+      "CONFIG_INVALID",
+      "the configuration is not read from the standard input. Write it to a file, and name that",
+    );
   const file =
     typeof path === "string" ? { name: path, text: readFileOf(trusted, path) } : undefined;
   const sources = {

@@ -23,6 +23,8 @@ export interface ServerAddress {
   readonly tls: OutgoingTls | null;
   /** With TLS: the only PEM certificate that the server may present. */
   readonly pinned?: string | undefined;
+  /** With TLS: the name to request and to verify, instead of the host. */
+  readonly serverName?: string | undefined;
   /** Without TLS: a Unix socket, which replaces the host and the port. */
   readonly path?: string | undefined;
 }
@@ -76,10 +78,11 @@ class OutgoingSocket implements Outgoing {
   }
 }
 
-function socketTo({ host, port, tls, pinned, path }: ServerAddress, authorities: string[]): Socket {
+function socketTo(address: ServerAddress, authorities: string[]): Socket {
+  const { host, port, tls, pinned, path, serverName = host } = address;
   if (tls === null) return connectTcp(path === undefined ? { host, port } : { path });
   if (pinned !== undefined) return connectTls({ host, port, ...tls, ...pinnedTo(pinned) });
-  const name = isIP(host) === 0 ? { servername: host } : {};
+  const name = isIP(serverName) === 0 ? { servername: serverName } : {};
   return connectTls({ host, port, ...clientOptions(tls, tls.ca ?? authorities), ...name });
 }
 
