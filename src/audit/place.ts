@@ -62,7 +62,9 @@ function holdsOtherData(disk: Disk, path: string, bytes: number): boolean {
     throw error;
   }
   const text = sample.toString("latin1").replaceAll("\0", "").trim();
-  return !text.includes(lineStart) && !lineStart.startsWith(text) && lastLineOf(disk, path) === null;
+  return (
+    !text.includes(lineStart) && !lineStart.startsWith(text) && lastLineOf(disk, path) === null
+  );
 }
 
 /**
