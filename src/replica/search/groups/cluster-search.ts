@@ -24,6 +24,7 @@ import type { Client, QueuedCommand, ReplicaEngine, WriteOutcome } from "../../a
 import type { LocalIndex } from "../local-index.ts";
 import { Coordinator, type CoordinatorDeps } from "./coordinator.ts";
 import { LocalGroup, type LocalGroupDeps } from "./local-group.ts";
+import type { GroupCommand } from "./messages.ts";
 
 export interface ClusterSearchDeps extends Omit<CoordinatorDeps, "databases">, LocalGroupDeps {
   /** Null if the cluster cannot have other groups. */
@@ -98,6 +99,14 @@ export class ClusterSearch implements SearchGroups {
     });
   }
 
+  /** Describes a client's user to the leaders of the groups. */
+  private askerOf(userName: string | null): Pick<GroupCommand, "userName" | "credentials"> {
+    const user = userName === null ? undefined : this.engine().users.get(userName);
+    if (user === undefined) return { userName };
+    const { enabled, nopass, passwords } = user;
+    return { userName, credentials: { enabled, nopass, passwords } };
+  }
+
   /** Removes and returns the outcome that belongs to the client's current command. */
   private take(wait: DiskWait | undefined): Outcome | null {
     if (wait === undefined) return null;
@@ -125,7 +134,7 @@ export class ClusterSearch implements SearchGroups {
     if (!(error instanceof PartsNeeded) || wait === undefined || coordinator === null) return false;
     const parts = earlier.flatMap((round) => round.parts);
     const usedBytes = parts.reduce((sum, { length }) => sum + length, 0);
-    const gathered = coordinator.gather({ ...error.request, userName }, usedBytes);
+    const gathered = coordinator.gather({ ...error.request, ...this.askerOf(userName) }, usedBytes);
     this.park(
       wait,
       gathered.then((round) => [...earlier, round]),
@@ -172,7 +181,12 @@ export class ClusterSearch implements SearchGroups {
     if (!this.areSeveral) return null;
     if (wait === undefined) throw new CommandError(`ERR ${notInTransaction}`);
     const words = Array.from({ length: args.count }, (_, n) => Buffer.from(args.bytes(n)));
-    const command = { command: spec.name, args: words, db, userName: client.userName ?? null };
+    const command = {
+      command: spec.name,
+      args: words,
+      db,
+      ...this.askerOf(client.userName ?? null),
+    };
     const request = { ...command, index: null, dialect: 0, detail: null };
     const isDeleting = deletesDocuments(spec, args);
     const changed = coordinator.change(request, isDeleting);

@@ -124,6 +124,28 @@ test("groups: every group applies its own rules for the user", async () => {
   await expectRefused([`FT.CURSOR READ i ${id}`]);
 });
 
+test.each([
+  ["replaced its password", ["on", ">old"], ["on", ">new"], false],
+  ["removed one of its passwords", ["on", ">old", ">new"], ["on", ">new"], false],
+  ["disabled it", ["on", ">old"], ["off", ">old"], false],
+  ["begun to require a password", ["on", "nopass"], ["on", ">new"], false],
+  ["added a password", ["on", ">old"], ["on", ">old", ">new"], true],
+  ["no password for it either", ["on"], ["on"], true],
+  ["disabled it too, which keeps its connections", ["off", ">old"], ["off", ">old"], true],
+])("groups: a revoked login has no access: another group has %s", async (_, here, there, may) => {
+  const cluster = await SearchCluster.open();
+  const [near, far] = cluster.nodes.map(({ node }) => node.engine.users);
+  await fill(cluster);
+  await cluster.at(0).setUp(create);
+  await near.set("ann", [...here, "+@all", "~*", "&*"]);
+  await far.set("ann", [...there, "+@all", "~*", "&*"]);
+  for (const line of ["FT.SEARCH i *", "FT.AGGREGATE i * LOAD *", "FT.DROPINDEX i DD"]) {
+    const reply = String(await cluster.at(0, "ann").send(line));
+    expect(reply, line).toMatch(may ? /^[^-]/ : /^-NOPERM.*sync-users/);
+  }
+  if (!may) expect(await cluster.at(1).keys("i", "*")).toHaveLength(20);
+});
+
 test("groups: transactions refuse search commands", async () => {
   const cluster = await SearchCluster.open();
   const { exec } = cluster.nodes[0];

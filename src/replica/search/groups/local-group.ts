@@ -23,7 +23,7 @@ import type { ReplicaEngine } from "../../api/engine-api.ts";
 import { deleteDocuments, type Listing, listingOf } from "../document-deletion.ts";
 import type { LocalIndex } from "../local-index.ts";
 import { type DefinitionsDeps, GroupDefinitions } from "./definitions.ts";
-import type { GroupAnswer, GroupCommand } from "./messages.ts";
+import type { Credentials, GroupAnswer, GroupCommand } from "./messages.ts";
 
 export interface LocalGroupDeps extends DefinitionsDeps {
   readonly databases: Databases;
@@ -147,18 +147,34 @@ export class LocalGroup {
     return this.engine().users.get(userName)?.unrestricted === true;
   }
 
-  /** @throws CommandError unless the user exists in this group, and may run the command. */
-  private userOf({ userName, db }: GroupCommand, spec: CommandSpec, args: Args): CallOptions {
+  /** @throws CommandError unless this group would admit the client, and let it run the command. */
+  private userOf(command: GroupCommand, spec: CommandSpec, args: Args): CallOptions {
+    const { userName, credentials, db } = command;
     if (userName === null) return {};
     const user = this.engine().users.get(userName);
     if (user === undefined)
       throw new CommandError(
         `NOPERM User ${userName} does not exist in every group of the cluster`,
       );
+    if (credentials !== undefined && !acceptsAll(user, credentials))
+      throw new CommandError(
+        `NOPERM User ${userName} has credentials that are not valid in every group of the ` +
+          "cluster; change the user in all groups, or run `strongroom cluster sync-users`",
+      );
     const refusal = refusalOf(user, spec, args, db);
     if (refusal !== null) throw new CommandError(refusal);
     return { userName, user: user.unrestricted ? null : userName };
   }
+}
+
+/**
+ * True if every login that the asking group accepts is also valid here. A connection does not
+ * remember its password, so it may have used any that this group has revoked.
+ */
+function acceptsAll(here: Credentials, asking: Credentials): boolean {
+  if (asking.enabled && !here.enabled) return false;
+  if (here.nopass) return true;
+  return !asking.nopass && asking.passwords.every((one) => here.passwords.includes(one));
 }
 
 function specOf({ command }: GroupCommand): CommandSpec {

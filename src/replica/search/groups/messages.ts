@@ -2,12 +2,18 @@
  * The requests and results of the peer calls in calls.ts.
  * @module
  */
+import type { User } from "../../../state/acl/user.ts";
 import type { PartsRequest } from "../../../state/search/api.ts";
+
+/** The ways in which a client can log in as a user. */
+export type Credentials = Pick<User, "enabled" | "nopass" | "passwords">;
 
 /** A client's command. Each leader looks the user up, and applies its own rules for that user. */
 export interface GroupCommand extends PartsRequest {
   /** Null for a command of the node itself. */
   readonly userName: string | null;
+  /** Those of the user in the asking group. Absent without a user, and from 1.0.0-rc.4. */
+  readonly credentials?: Credentials;
   /** The largest part that the leader may send. */
   readonly bytesMax: number;
 }
