@@ -1,6 +1,7 @@
 // Goal: the slots of a lost group get a new owner, and no other slot changes its owner.
 // Method: the replicated rows of two groups, from which group 2 is missing.
 import { expect, test, vi } from "vitest";
+import { StrongroomError } from "../../base/errors.ts";
 import { readGroupList } from "../../state/keyspace/slots/group-list.ts";
 import { SlotState } from "../../state/keyspace/slots/state.ts";
 import type { RowChange } from "../../state/keyspace/stored-rows.ts";
@@ -75,6 +76,23 @@ test("remove group: a group with queues stays, also without slots", async () => 
   await expect(removeGroup(running, 2, true)).rejects.toThrow("it has queues");
   expect(rows[2].has("removed")).toBe(false);
 });
+
+test.each(["PEER_UNREACHABLE", "CLUSTER_NO_LEADER"] as const)(
+  "remove group: a running group that may have queues stays after %s",
+  async (code) => {
+    const remove = (group: number, running: number[]) => {
+      const { rows, deps } = cluster();
+      rows[1] = new Map(Object.entries({ owned: "0-16383" }));
+      rows[1].set(`group:${group}`, `${"cd".repeat(16)} 5001`);
+      const silent = { ...deps.sideOf(1), state: () => Promise.reject(new StrongroomError(code)) };
+      const sideOf = (one: number) => (one === group ? silent : deps.sideOf(one));
+      return removeGroup({ ...deps, groups: [group, 1], running, sideOf }, group, true);
+    };
+    await expect(remove(0, [0, 1, 2])).rejects.toThrow("may have queues");
+    await remove(0, [1]);
+    await remove(2, [1, 2]);
+  },
+);
 
 test("remove group: a running group first refuses migrations, unless one has begun", async () => {
   for (const isRaced of [false, true]) {

@@ -69,10 +69,12 @@ async function refuseMigrations(side: Side): Promise<void> {
  * Refuses to remove a running group that still has SQS queues, even with `--force`, because the
  * removal stops the group's nodes and would make those queues unreachable.
  */
-async function requireNoQueues(side: Side): Promise<void> {
+async function requireNoQueues(group: number, side: Side): Promise<void> {
   const state = await side.state().catch((error) => {
-    // If the group has no leader to answer, believe the operator that its data is lost.
     if (!isStrongroomError(error)) throw error;
+    // Only group 0 can have queues. Its silence may be due to a partition or an election.
+    if (group === 0)
+      refuse("it is running and may have queues, but does not answer; if it is lost, stop it");
   });
   if (state?.rows.has(queuesRow)) refuse(hasQueues);
 }
@@ -172,7 +174,8 @@ export async function removeGroup(
   requireAllKnown(first, [...deps.groups, group, ...alsoLost]);
   const isRepeated = listed.some(({ removed }) => removed);
   if (!force && !isRepeated) await refuseMigrations(deps.sideOf(group));
-  else if (!isRepeated && deps.running.includes(group)) await requireNoQueues(deps.sideOf(group));
+  else if (!isRepeated && deps.running.includes(group))
+    await requireNoQueues(group, deps.sideOf(group));
   const states = await read();
   const isMigrating = states.some((state) => partnersOf(state).includes(group));
   if (isMigrating && (!force || deps.running.includes(group)))
