@@ -88,6 +88,23 @@ test("new group: every node waits for the source, and says why", async () => {
   expect(await isWaiting(nodes[0])).toBe(false);
 });
 
+test("new group: it gets no slots before it admits clients, even by force", async () => {
+  const { source, start } = await existing();
+  const { cluster, engine } = source.node;
+  const waiting = vi.spyOn(engine.users, "isStored", "get").mockReturnValue(false);
+  const added = await start(1, "a");
+  expect(await isWaiting(added)).toBe(true);
+  const move = async (): Promise<string | undefined> => {
+    await cluster?.slotsOf(0).begin(1, parseSlots(allSlots));
+    await pause(5000);
+    return (await cluster?.slotsOf(0).state())?.outgoing?.problem;
+  };
+  expect(await move()).toContain("GROUP_SETUP_PENDING");
+  waiting.mockRestore();
+  expect(await isWaiting(added)).toBe(false);
+  expect([await move(), added.node.engine.slots.text]).toEqual(["", allSlots]);
+});
+
 test("new group: a change during the copy is copied too", async () => {
   const { source, users, start } = await existing();
   await users.set("leaver", ["on"]);

@@ -24,6 +24,7 @@ import {
   type OutgoingMigration,
   removedRow,
   type SlotTable,
+  setupRow,
 } from "../../../state/keyspace/slots/state.ts";
 import * as steps from "../../../state/keyspace/slots/steps.ts";
 import type { SlotCopies } from "./copies.ts";
@@ -423,6 +424,10 @@ async function awaitTarget(deps: MigrationDeps, migration: OutgoingMigration): P
     // This node may have been deposed, and its successor may already have ended this migration.
     if ((state.incoming(deps.source)?.number ?? 0) >= migration.number) throw undone();
     if (state.rows.has(removedRow)) throw failed("the target was removed from the cluster");
+    // A new group admits no clients yet. If it got the last slots, no group would be left from
+    // which it could copy the users.
+    if (state.rows.has(setupRow))
+      throw new StrongroomError("GROUP_SETUP_PENDING", `group ${migration.target}`);
     const changes = steps.receiveSlots(state, deps.source, migration);
     const isClean = !haveCommon(state.leftover, migration.slots);
     return isClean && target.change(changes);
