@@ -62,6 +62,7 @@ async function whileRecordArrives(start: () => Machine): Promise<void> {
 test("a restored copy of the only machine does not start", { timeout }, async () => {
   await a.init("--setup-only").says("creating a new cluster");
   await a.kill();
+  await a.start("cluster", "recover", "--lost", "none", "--yes").fails("was interrupted at");
   // A failure before the database exists leaves no member file behind.
   await b.init(`--backup=${b.dataDir}/inside`).fails("CONFIG_INVALID");
   expect(readdirSync(b.etcdDir)).toEqual([]);
@@ -211,13 +212,23 @@ test("recover: it does not finish if a lost machine has returned", { timeout }, 
   await lost.kill();
   const command = ["cluster", "recover", "--lost", lost.host, "--yes", "--ignore-backup"];
   await survivor.start(...command).says("starting a new etcd");
-  await survivor.kill();
+  survivor.process.signal("SIGSTOP");
   // With this flag, the only voter starts another timeline, as two of three machines would.
   await lost.start("serve", "--backup-new-timeline").call("SET", "returned", "1");
   await until(async () => (await lost.admin.status()).node.backup?.state === "current");
-  await survivor.start(...command).fails("RECOVERY_STILL_WRITING");
+  survivor.process.signal("SIGCONT");
+  await survivor.fails("RECOVERY_STILL_WRITING");
+  // A repeated command must not rely on the backup, which a cluster may not have.
+  await survivor.start(...command).fails("RECOVERY_NOT_LOST");
   await survivor.start("serve").fails("RECOVERY_UNFINISHED");
   expect(await lost.call("SET", "returned", "2")).toBe("OK");
+
+  const rejoin = [await lost.token(), "--replace", survivor.host] as const;
+  await survivor.join(...rejoin).fails(`move ${survivor.dataDir} aside`);
+  renameSync(survivor.dataDir, `${survivor.dataDir}.old`);
+  await survivor.join(...rejoin).says();
+  expect(await survivor.call("GET", "returned")).toBe("2");
+  await Promise.all([lost.kill(), survivor.kill()]);
 });
 
 test("recover: a newer backup is noticed before anything stops", { timeout }, async () => {

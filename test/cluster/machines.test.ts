@@ -53,7 +53,8 @@ test("init: a killed single node keeps its data and its backup", { timeout }, as
   a.process = single;
   await a.call("SET", "single", "kept");
   await a.kill();
-  await a.init().says("converting");
+  // The repeated command corrects a mistaken address.
+  await a.init("--peer-port", "22392").says("converting");
   await a.kill();
   await a.init("--recovery-wait-ms", "3600000", "--setup-only").says();
   const { status, output } = await a.process.ended;
@@ -138,6 +139,17 @@ test("remove: a learner leaves for good, but a voter cannot", { timeout }, async
   expect(await a.run("cluster", "remove", learner.host)).toMatchObject({ status: 0 });
   await learner.start("serve").fails("MACHINE_REMOVED");
   await learner.join(await a.token()).fails("MACHINE_REMOVED");
+  await expectVoters(a);
+});
+
+test("remove: an interrupted join does not undo the removal", { timeout }, async () => {
+  const joiner = new Machine(shared);
+  const program = join(joiner.folder, "etcd");
+  writeFileSync(program, "#!/bin/sh\necho 'etcd Version: 3.6.0'\n", { mode: 0o700 });
+  await joiner.join(await a.token(), "--etcd-program", program).says("has been added");
+  await joiner.kill();
+  expect(await a.run("cluster", "remove", joiner.host)).toMatchObject({ status: 0 });
+  await joiner.start("serve").fails("MACHINE_REMOVED");
   await expectVoters(a);
 });
 

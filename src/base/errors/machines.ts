@@ -162,7 +162,7 @@ export const machineErrors = {
     kept: "the node's data and etcd's original files are kept",
     todo:
       "repeat that command, which takes the same settings as `serve`; if the other machines " +
-      `have returned instead, ${rejoin}`,
+      `have returned instead, move the data directory aside, and ${rejoin}`,
   },
   RECOVERY_SALVAGE_FAILED: {
     retryable: false,

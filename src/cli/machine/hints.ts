@@ -10,6 +10,7 @@ import {
   StrongroomError,
 } from "../../base/errors.ts";
 import { othersIn } from "../../cluster/machines/addresses.ts";
+import { isRecovering } from "../../replica/api/machine-api.ts";
 import { votersMin } from "../../storage/log/etcd/members/plan.ts";
 import { commandLine } from "../command-line.ts";
 import { givenFlags } from "../flags.ts";
@@ -69,6 +70,15 @@ function restoreOrDiscard(machine: Machine, { timeline }: ErrorFacts): string {
   );
 }
 
+/** The data directory may have entries from the recovery, which the other machines do not have. */
+const abandonRecovery = (machine: Machine): string =>
+  `move ${machine.own.settings["data-dir"]} aside, and run ${rejoinCommand(machine)}`;
+
+const withMajority = (machine: Machine): string =>
+  isRecovering(machine.file)
+    ? `give up this recovery: ${abandonRecovery(machine)}`
+    : "no recovery is needed, so follow `strongroom cluster doctor`";
+
 function withoutMajority(machine: Machine): string {
   if (!mayHaveSurvivors(machine))
     return `stop all other machines, and run ${commandWithLost(machine)}`;
@@ -103,11 +113,10 @@ const advice: Partial<Record<ErrorCode, (machine: Machine, facts: ErrorFacts) =>
   RECOVERY_FORK: discardEntries,
   RECOVERY_LATER_ENTRIES: discardEntries,
   RECOVERY_NOT_LOST: (machine) =>
-    "if a majority works, no recovery is needed, so follow `strongroom cluster doctor`; " +
-    `otherwise, ${withoutMajority(machine)}`,
+    `if a majority works, ${withMajority(machine)}; otherwise, ${withoutMajority(machine)}`,
   RECOVERY_UNFINISHED: (machine) =>
-    `run ${recoverCommand(machine)}; if the other machines have returned instead, run ` +
-    rejoinCommand(machine),
+    `run ${recoverCommand(machine)}; if the other machines have returned instead, ` +
+    abandonRecovery(machine),
 };
 
 /** These say that the cluster runs elsewhere, so a recovery on another survivor would split it. */

@@ -98,6 +98,30 @@ export async function beginInit(host: Host): Promise<void> {
   host.say(data === null ? "creating a new cluster" : `converting the single node in ${dataDir}`);
 }
 
+/** A new database may so far exist only in etcd, so no recovery could continue it. */
+export function refuseUnfinishedCreation({ file, etcdDir, settings }: Host): void {
+  if (file.state !== "init" || file.clusterId !== "") return;
+  const todo =
+    `finish it with \`strongroom cluster init\` at that address; to start over instead, move ` +
+    `${settings["data-dir"]} and ${etcdDir} aside, and run \`strongroom forget\` first`;
+  const detail = `\`cluster init\` was interrupted at ${file.address}`;
+  throw new StrongroomError("CONFIG_INVALID", detail, { todo });
+}
+
+/**
+ * Lets an interrupted `cluster init` continue at another address, with a new etcd. Once the data is
+ * that of a member, it may depend on the first etcd, and `cluster recover` moves the machine.
+ * @throws CONFIG_INVALID, and the errors of `inspectData`.
+ */
+export function moveInit(host: Host): void {
+  const { address, flags } = host.own;
+  if (host.file.state !== "init" || host.file.address === address) return;
+  const data = inspectData(host);
+  if (data !== null && isMember(host.context.disk, host.settings["data-dir"], data))
+    refuseUnfinishedCreation(host);
+  else host.update({ address, flags, memberId: "", voters: [address], nodes: {} });
+}
+
 /** After a failure that has not converted the data, `serve` must start a single node as before. */
 export function undoInit(host: Host): void {
   const { disk } = host.context;

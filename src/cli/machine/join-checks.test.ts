@@ -6,7 +6,7 @@ import {
   type MemberFile,
 } from "../../replica/api/machine-api.ts";
 import type { Host } from "./host.ts";
-import { requirePlace } from "./join-checks.ts";
+import { requirePlace, requireUsableData } from "./join-checks.ts";
 import { requireLost } from "./recover.ts";
 import { bestOf, lastEntryAfter } from "./survivors.ts";
 
@@ -44,6 +44,20 @@ test.each([
 test("join: the last complete store may be copied or brought along", () => {
   expect(place([...empty, c], { replace: "node-c" })).toBe(c);
   expect(place([...empty, deadC], { replace: "c:1", data: dataOfC })).toBe(deadC);
+});
+
+test.each([
+  ["an interrupted recovery", "salvage", 1, true],
+  ["a recovery whose member file is gone", undefined, 2, true],
+  ["a member", "member", 1, false],
+  ["a member whose file is gone", undefined, 1, false],
+])("join: no data comes from a recovery that was given up: %s", (_, state, generation, fails) => {
+  const file = { etcdId: "e" } as MemberFile;
+  const former = state === undefined ? undefined : ({ ...file, state } as MemberFile);
+  const cluster = { file, generation: 1, historyId: "h" };
+  const check = () => requireUsableData(cluster, { generation, historyId: "h" }, former, "rooms");
+  if (fails) expect(check).toThrow("move rooms aside");
+  else expect(check).not.toThrow();
 });
 
 const barred = (one: MachineStatus) => ({ ...one, neverLeads: true });

@@ -12,7 +12,11 @@ import type { Enrollment } from "../../node/enrollment.ts";
 import { checkKnown } from "../../node/known-database.ts";
 import { within } from "../../platform/objects/objects.ts";
 import { openObjectStore } from "../../platform/objects/open.ts";
-import type { MachineStatus } from "../../replica/api/machine-api.ts";
+import {
+  isRecovering,
+  type MachineStatus,
+  type MemberFile,
+} from "../../replica/api/machine-api.ts";
 import { machinesMax } from "../../storage/log/etcd/members/plan.ts";
 import { bucketOptionsOf } from "../settings/bucket.ts";
 import type { Settings } from "../settings/resolve.ts";
@@ -31,6 +35,29 @@ export function unknownMachine(
     "MACHINE_UNKNOWN",
     `${name}; it has ${names.join(", ") || "no others"}`,
   );
+}
+
+/**
+ * Refuses data with which the node would fail, but only after the member has been replaced.
+ * @param former - The member file that this machine had before the command.
+ * @throws JOIN_MISMATCH.
+ */
+export function requireUsableData(
+  cluster: Pick<Enrollment, "file" | "generation" | "historyId">,
+  data: Pick<KeyringFileDocument, "generation" | "historyId">,
+  former: MemberFile | undefined,
+  dataDir: string,
+): void {
+  // A recovery stores entries that are not in the cluster's log. Its higher generation shows that
+  // even if the member file is gone.
+  const isLater = data.historyId === cluster.historyId && data.generation > cluster.generation;
+  if (isRecovering(former) || isLater)
+    mismatch(`a recovery has changed this machine's data; to give it up, move ${dataDir} aside`);
+  const isOtherEtcd = former !== undefined && former.etcdId !== cluster.file.etcdId;
+  if (isOtherEtcd && data.generation >= cluster.generation)
+    mismatch("this machine belongs to a cluster that is not older than the token's");
+  if (former?.state === "outdated")
+    mismatch(`this machine was restored from a copy; move ${dataDir} aside`);
 }
 
 interface Candidate {

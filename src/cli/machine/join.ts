@@ -23,6 +23,7 @@ import {
   requireNoOtherDatabase,
   requirePlace,
   requireSameBackup,
+  requireUsableData,
 } from "./join-checks.ts";
 import { requireListeners } from "./listeners.ts";
 
@@ -84,12 +85,7 @@ async function check(host: Host, peers: Peers, token: MachineToken, former?: Mem
   const cluster = await enroll(host, peers, token);
   const { etcdId } = cluster.file;
   if (etcdId !== token.etcdId) mismatch("the token is from before a recovery; get a new one");
-  const isOtherEtcd = former !== undefined && former.etcdId !== etcdId;
-  if (isOtherEtcd && data !== null && data.generation >= cluster.generation)
-    mismatch("this machine belongs to a cluster that is not older than the token's");
-  // Its node would be refused as an old copy, but only after the member has been replaced.
-  if (former?.state === "outdated" && data !== null)
-    mismatch(`this machine was restored from a copy; move ${host.settings["data-dir"]} aside`);
+  if (data !== null) requireUsableData(cluster, data, former, host.settings["data-dir"]);
   host.say("checking the settings, and the ports in both directions");
   const replace = host.request.options.replace as string | undefined;
   const old = requirePlace(cluster, { address: host.own.address, replace, data });

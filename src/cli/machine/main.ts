@@ -8,13 +8,14 @@ import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { decodeToken } from "../../cluster/machines/token.ts";
 import { hasOwnLog } from "../../node/directory-kind.ts";
 import { pathError } from "../../platform/disk/path-errors.ts";
+import { isRecovering } from "../../replica/api/machine-api.ts";
 import type { CliContext } from "../context.ts";
 import type { StopRequest } from "../serve/stop.ts";
 import type { BackupCheckParts } from "./backup-checks.ts";
 import { findEtcd } from "./etcd-process.ts";
 import { withCommands } from "./hints.ts";
 import { Host } from "./host.ts";
-import { beginInit, undoInit, withJoinAdvice } from "./init.ts";
+import { beginInit, moveInit, undoInit, withJoinAdvice } from "./init.ts";
 import { beginJoin } from "./join.ts";
 import { recoverMachine } from "./recover.ts";
 import { type MachineRequest, machineSettings } from "./request.ts";
@@ -41,7 +42,8 @@ async function prepare(host: Host, program: string, parts: BackupCheckParts): Pr
   await host.holdPorts();
   await host.requireOwnAddress();
   if (decoded !== null) await beginJoin(host, decoded);
-  else if ((await host.open()) === null && command === "init") await beginInit(host);
+  else if ((await host.open()) !== null) moveInit(host);
+  else if (command === "init") await beginInit(host);
 }
 
 function requireStartable(host: Host): void {
@@ -50,8 +52,7 @@ function requireStartable(host: Host): void {
     const advice = `if this machine has left its cluster for good, delete ${etcdDir}`;
     throw new StrongroomError("CONFIG_INVALID", `the data is that of a single node; ${advice}`);
   }
-  if (file.state === "salvage" || file.state === "renew")
-    throw new StrongroomError("RECOVERY_UNFINISHED");
+  if (isRecovering(file)) throw new StrongroomError("RECOVERY_UNFINISHED");
   const refusal = retirementOf(host);
   if (refusal !== null) throw refusal;
   const isLocal = settings.bind.every((one) => isLoopback(parseBind(one).host));

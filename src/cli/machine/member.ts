@@ -136,9 +136,10 @@ export class Member {
   /** Takes one step of the join. @throws JOIN_CLUSTER_FULL, LOG_UNREACHABLE. */
   async advance(hasStore: boolean): Promise<JoinStep["kind"]> {
     const { host } = this;
-    const { address, replaces, memberId } = host.file;
+    const { address, replaces, memberId, wasAdded = false } = host.file;
     const joiner = { peerUrl: peerUrlOf(address), replaces: replaces?.memberId, hasStore };
-    const step = await this.list.advance({ ...joiner, wasAdded: memberId !== "" });
+    const step = await this.list.advance({ ...joiner, wasAdded: wasAdded || memberId !== "" });
+    if (step.kind === "add") host.update({ wasAdded: true });
     if (step.kind === "full") throw clusterFull(step.deadLearner && addressOf(step.deadLearner));
     if (step.kind === "promote") host.say(`machine ${addressOf(step.member)} can now vote`);
     if (step.kind === "remove") host.say(`machine ${addressOf(step.member)} has been removed`);
@@ -162,7 +163,7 @@ export class Member {
     this.host.update({ replaces: { ...replaces, nodeId: "" } });
   }
 
-  /** Prepares the next start of etcd. @throws MACHINE_MEMBER_LOST, JOIN_CLUSTER_FULL. */
+  /** Prepares the next start of etcd. @throws MACHINE_MEMBER_LOST, MACHINE_REMOVED, JOIN_*. */
   async prepare(): Promise<EtcdFlags> {
     const { host } = this;
     const { state, memberId, folder, address } = host.file;
@@ -180,6 +181,10 @@ export class Member {
       host.remove(folder);
       if (own !== undefined) return { "initial-cluster": initialCluster(members.map(addressOf)) };
       const step = await this.persist(() => this.advance(false));
+      if (step === "removed") {
+        host.update({ state: "removed" });
+        throw new StrongroomError("MACHINE_REMOVED", host.etcdDir);
+      }
       if (step === "await-room") await keepAliveTime.scheduler.delay(retryMs, this.signal);
     }
     throw lost;

@@ -23,7 +23,7 @@ import { majorityOf } from "../../storage/log/etcd/members/plan.ts";
 import { confirmed } from "../admin/call.ts";
 import { type BackupCheckParts, requireCurrentData, requireSilentBackup } from "./backup-checks.ts";
 import type { Host } from "./host.ts";
-import { inspectData, keksOfData, newAuthority } from "./init.ts";
+import { inspectData, keksOfData, newAuthority, refuseUnfinishedCreation } from "./init.ts";
 import { unknownMachine } from "./join-checks.ts";
 import { MachineRun, retirementOf } from "./run.ts";
 import { requireBestSurvivor } from "./survivors.ts";
@@ -93,11 +93,14 @@ async function check(
   // Only the operator can know that the supposed successor was a copy.
   const isSuperseded = file.state === "superseded" && host.request.options.ignoreBackup !== true;
   if (file.state === "removed" || isSuperseded) throw retirementOf(host);
+  refuseUnfinishedCreation(host);
   requireData(host.context.disk, host.settings["data-dir"]);
   refuseOwnLog(host.context.disk, host.settings["data-dir"]);
   const { stderr } = spawnSync(program, ["salvage"], { env: {}, encoding: "utf8" });
   if (!stderr.includes("usage: etcd salvage"))
     throw new StrongroomError("ETCD_PROGRAM_MISSING", `${program} lacks the command \`salvage\``);
+  // During an interruption, the others may have returned or been recovered, and accepted writes.
+  await Promise.all((file.abandoned ?? []).map((address) => requireGone(host, address)));
   const survivors = isRepeated(file, lost) ? [] : await requireLost(host, lost);
   confirmed(host.request.options, warning);
   if (isRepeated(file, lost)) return [];
@@ -174,7 +177,8 @@ export async function recoverMachine(
       newAuthority(host, await keksInUse(host, keks, waiting)),
     );
     const origin = { clusterId: file.clusterId, predecessors: predecessorsAfter(host, secret) };
-    host.create({ state: "renew", ...authority, ...origin, lost }, secret);
+    const abandoned = othersIn(file).filter((one) => one !== own.address);
+    host.create({ state: "renew", ...authority, ...origin, lost, abandoned }, secret);
   }
   if (host.file.state !== "renew") return;
   host.say("starting a new etcd, with a new certificate authority");
@@ -182,6 +186,6 @@ export async function recoverMachine(
   host.fallback = null;
   // Nothing has stopped machines that returned in the meantime, because the recovery could fail.
   if (host.file.lost !== "none") await requireSilentBackup(host);
-  host.update({ state: "member" });
+  host.update({ state: "member", abandoned: undefined });
   host.say(`recovered; ${warning}`);
 }

@@ -34,6 +34,8 @@ export interface MemberFile {
   readonly folder: string;
   /** Empty until the member has started. */
   readonly memberId: string;
+  /** True once a join has added the member, so that it does not add it again after a removal. */
+  readonly wasAdded?: boolean;
   /** The addresses in etcd's member list when it was last read. */
   readonly voters: readonly string[];
   readonly learners: readonly string[];
@@ -43,6 +45,8 @@ export interface MemberFile {
   readonly replaces?: { readonly name: string; readonly memberId: string; readonly nodeId: string };
   /** The value of `--lost`, if a recovery has created this file. */
   readonly lost?: string;
+  /** In state `renew`, the addresses of the machines that the recovery leaves behind. */
+  readonly abandoned?: readonly string[] | undefined;
   /** An encrypted key for each authority that has been replaced, newest first. */
   readonly predecessors?: readonly string[] | undefined;
   /** The number of times that a lockout has replaced this etcd's authority. */
@@ -73,9 +77,13 @@ export interface RolloverProgress {
   readonly progress: string;
 }
 
+/** True while `cluster recover --lost` is running on this machine, and after an interruption. */
+export const isRecovering = (file: MemberFile | undefined): boolean =>
+  file?.state === "salvage" || file?.state === "renew";
+
 /** True while the node is expected to find no open log, and to start one with its own data. */
 export const startsLog = (file: MemberFile | undefined): boolean =>
-  file?.state === "init" || file?.state === "salvage" || file?.state === "renew";
+  file?.state === "init" || isRecovering(file);
 
 /** True for the fourth machine of four, which has no vote. */
 export const isReadReplica = (
