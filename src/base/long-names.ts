@@ -12,6 +12,19 @@ export const longNamesMax = 256;
 /** Maximum length of any name in such a table. */
 export const longNameBytesMax = 1 << 20;
 
+/**
+ * Work that copies the names of many keys ends its step at this size. Hazard: a name may be as long
+ * as a value, so a limit on their number does not bound memory. A script's SCAN depends on it.
+ */
+export const stepNamesBytes = 4 << 20;
+
 export const longNamesText =
   `a node accepts at most ${longNamesMax} names longer than ${shortNameBytesMax} bytes, and ` +
   `none longer than ${longNameBytesMax}; nothing has changed, use shorter names`;
+
+/**
+ * The first `bytesMax` characters of latin1 text, to be kept after a request. Hazard: in V8, a
+ * slice or a match keeps the whole string in memory, so this makes a copy.
+ */
+export const copyOfBeginning = (text: string, bytesMax: number): string =>
+  Buffer.from(text.slice(0, bytesMax), "latin1").toString("latin1");

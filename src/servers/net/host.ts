@@ -3,14 +3,16 @@
  * @module
  */
 import { createHash, hash } from "node:crypto";
-import { arch, release, totalmem, type } from "node:os";
+import { arch, release, type } from "node:os";
 import { systemRandom } from "../../platform/crypto/random.ts";
+import { NodeDisk } from "../../platform/disk/disk.ts";
 import { afterTick } from "../../platform/net/after-tick.ts";
 import { connectOutgoing } from "../../platform/net/outgoing.ts";
 import { systemClock } from "../../platform/process/clock.ts";
+import { memoryBytes } from "../../platform/process/memory.ts";
 import type { Host, ProcessStats } from "../redis/host.ts";
 
-function processStats(): ProcessStats {
+function processStats(totalMemoryBytes: number): ProcessStats {
   const cpu = process.cpuUsage();
   const main = process.threadCpuUsage();
   const memory = process.memoryUsage();
@@ -24,7 +26,7 @@ function processStats(): ProcessStats {
     cpuSystem: cpu.system / 1e6,
     cpuUserMain: main.user / 1e6,
     cpuSystemMain: main.system / 1e6,
-    totalMemoryBytes: Math.min(totalmem(), process.constrainedMemory() || totalmem()),
+    totalMemoryBytes,
     system: `${type()} ${release()} ${arch() === "x64" ? "x86_64" : arch()}`,
     executable: process.execPath,
   };
@@ -38,6 +40,7 @@ export function nodeHost(
   report: Host["report"],
   disconnected: Host["disconnected"] = () => {},
 ): Host {
+  const totalMemoryBytes = memoryBytes(new NodeDisk());
   return {
     clock: systemClock,
     random: systemRandom,
@@ -49,7 +52,7 @@ export function nodeHost(
       timer.unref();
       return () => clearTimeout(timer);
     },
-    processStats,
+    processStats: () => processStats(totalMemoryBytes),
     block: (ms) => {
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
     },

@@ -120,6 +120,14 @@ test("statistics: every counter exists from the start", async () => {
   await close();
 });
 
+test("statistics: ACL LOG keeps only the beginning of a long user name", async () => {
+  const { call, redis, close } = await served();
+  await call(`auth ${"u".repeat(5000)} wrong`);
+  await call("auth ada wrong");
+  expect(redis.aclLog.entries.map(({ user }) => user)).toEqual(["ada", "u".repeat(1024)]);
+  await close();
+});
+
 test("statistics: the code of a script's error cannot malform INFO", async () => {
   const { call, close } = await served();
   for (const code of ["ERR:", "ERR#", "ERR\\x1c", "ERR\\x85"])

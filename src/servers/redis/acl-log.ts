@@ -3,6 +3,7 @@
  * are user data, so it is kept only in memory.
  * @module
  */
+import { copyOfBeginning } from "../../base/long-names.ts";
 import type { Denial } from "../../state/acl/selector.ts";
 
 type AclContext = "toplevel" | "multi" | "lua" | "module";
@@ -27,7 +28,7 @@ export interface AclLogEntry extends Refusal {
 /** Identical denials within this time are merged into one entry. */
 const groupingMs = 60_000;
 /** The maximum number of bytes of a name that an entry keeps. */
-const objectBytesMax = 1024;
+const nameBytesMax = 1024;
 
 export const noRefusals = (): Record<Refusal["reason"], number> => ({
   auth: 0,
@@ -69,17 +70,18 @@ export class AclLog {
   }
 
   note(refusal: Refusal, client: string, nowMs: number): void {
-    const object = refusal.object.slice(0, objectBytesMax);
+    const object = copyOfBeginning(refusal.object, nameBytesMax);
+    const user = copyOfBeginning(refusal.user, nameBytesMax);
     const known = this.entries.find(
       (entry) =>
         entry.reason === refusal.reason &&
         entry.context === refusal.context &&
         entry.object === object &&
-        entry.user === refusal.user &&
+        entry.user === user &&
         nowMs - entry.atMs <= groupingMs,
     );
     const { id, firstMs, count } = known ?? { id: this.nextId(), firstMs: nowMs, count: 0 };
-    const entry = { ...refusal, object, count: count + 1, client, id, firstMs, atMs: nowMs };
+    const entry = { ...refusal, object, user, count: count + 1, client, id, firstMs, atMs: nowMs };
     this.counts[refusal.reason]++;
     const others = this.entries.filter((other) => other !== known);
     this.entries = [entry, ...others].slice(0, this.lengthMax);
