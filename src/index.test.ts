@@ -1,9 +1,13 @@
-// Goal: the library refuses every option that `serve` would refuse, before it creates a file.
+// Goal: the library refuses every option that `serve` would refuse, before it creates a file. Its
+// databases share the memory.
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { cacheShareFor } from "./base/memory-budget.ts";
 import { type OpenOptions, open } from "./index.ts";
+import { NodeDisk } from "./platform/disk/disk.ts";
+import { memoryBytes } from "./platform/process/memory.ts";
 
 const dataDir = join(tmpdir(), `never-created-${process.pid}`);
 
@@ -28,4 +32,27 @@ test.each([
   expect(error).toMatchObject({ code: "CONFIG_INVALID", message: expect.stringContaining(text) });
   expect(error.message).not.toContain("hunter2");
   expect(existsSync(dataDir)).toBe(false);
+});
+
+test("library: open databases share the default cache, and keep a size that was chosen", async () => {
+  const share = (databases: number) => cacheShareFor(memoryBytes(new NodeDisk()), databases);
+  const chosen = 8 << 20;
+  const options = { temporary: true, worker: false };
+  await using first = await open(options);
+  await using fixed = await open({ ...options, cacheBytes: chosen });
+  const sizes = (...all: (typeof first)[]) =>
+    Promise.all(
+      all.map(async (db) => {
+        const reply = (await db.execute("CONFIG", "GET", "cache-bytes")) as Map<string, string>;
+        return Number(reply.get("cache-bytes"));
+      }),
+    );
+  expect(await sizes(first, fixed)).toEqual([share(1), chosen]);
+  await using second = await open(options);
+  expect(await sizes(first, second, fixed)).toEqual([share(2), share(2), chosen]);
+  await second.close();
+  expect(await sizes(first)).toEqual([share(1)]);
+  await first.execute("CONFIG", "SET", "cache-bytes", chosen);
+  await using third = await open(options);
+  expect(await sizes(first, third)).toEqual([chosen, share(1)]);
 });

@@ -24,6 +24,7 @@ const valueBytesMax = 512 * mebibyte;
 /** A value occupies several times its size while it is being received, logged and flushed. */
 const valueShare = 1 / 16;
 const searchShare = 1 / 4;
+const crowdedShare = 3 / 5;
 const criticalShare = 4 / 5;
 /** The shares of a full index and of the cache beside it. Requests and compaction need the rest. */
 const indexShare = 3 / 4;
@@ -38,6 +39,10 @@ const etcdShare = 1 / 4;
 function within(bytes: number, min: number, max: number): number {
   return Math.floor(Math.min(Math.max(bytes, min), max) / mebibyte) * mebibyte;
 }
+
+/** The default cache of each of several databases in one process. */
+export const cacheShareFor = (memoryBytes: number, databases: number): number =>
+  within(cacheBytesFor(memoryBytes) / databases, cacheBytesMin, cacheBytesMax);
 
 /** The default for `--cache-bytes`. */
 export function cacheBytesFor(memoryBytes: number): number {
@@ -122,6 +127,18 @@ export function criticalResidentBytes(
 ): number {
   const filledBytes = usualResidentBytes(cacheBytes, largestValueBytes) + searchBytes;
   return Math.max(filledBytes, (largestValueBytes / valueShare + spareBytes) * criticalShare);
+}
+
+/**
+ * Like `usualResidentBytes` and `criticalResidentBytes`, for a process whose size does not follow
+ * from the settings of one node. Null if memory is plentiful.
+ */
+export function residentLimitsIn(memoryBytes: number) {
+  if (valueBytesFor(memoryBytes) === valueBytesMax) return null;
+  return {
+    usualBytes: Math.max(memoryBytes * crowdedShare, runtimeBytes),
+    criticalBytes: Math.max(memoryBytes * criticalShare, runtimeBytes),
+  };
 }
 
 /** Returns the reason why a cache of this size does not fit into memory, or null if it fits. */

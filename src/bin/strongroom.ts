@@ -37,7 +37,7 @@ import { systemRandom } from "../platform/crypto/random.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
 import { UntrustedDisk } from "../platform/disk/untrusted.ts";
 import { systemClock } from "../platform/process/clock.ts";
-import { collectorAbove } from "../platform/process/collector.ts";
+import { collectorAbove, collectorWithin } from "../platform/process/collector.ts";
 import { ownContainer } from "../platform/process/container.ts";
 import { forbidCoreDumps } from "../platform/process/core-dumps.ts";
 import { exitNow } from "../platform/process/exit.ts";
@@ -299,6 +299,9 @@ for (const name of ["SIGTERM", "SIGINT", "SIGHUP"] as const)
     else if (stop.catchesSignals) stop.request({ kind: "signal", name });
     else exitNow(128 + constants.signals[name]);
   });
+
+// A restore or a standby applies the same requests as a node. A node installs its own collector.
+if (!serves) installCollector(collectorWithin(memoryBytes(context.disk)));
 
 const status = await run(process.argv.slice(2), { context, parts, stop, version: version() });
 hasFinished = true;

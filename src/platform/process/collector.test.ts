@@ -1,6 +1,7 @@
 // Goal: a process near its limit gives memory back, but never spends most of its time on that.
+import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
-import { collectorAbove } from "./collector.ts";
+import { collectGarbage, collectorAbove, collectorWithin } from "./collector.ts";
 
 const mebibyte = 1 << 20;
 
@@ -34,4 +35,20 @@ test("collector: shrinking takes about half of the time at most", () => {
   for (; state.ms < 100_000; state.ms += 10) collector(0, true);
   expect(state.shrinks).toBeGreaterThan(45);
   expect(state.shrinks).toBeLessThan(55);
+});
+
+test("collector: without a node's settings, it runs only near the limit of a container", () => {
+  const collects = (mebibytes: number, memory: number) =>
+    collectorWithin(memory * mebibyte, {
+      residentBytes: () => mebibytes * mebibyte,
+      cpuMs: () => 0,
+      collect() {},
+    })?.(mebibyte, true);
+  expect([collects(500, 1024), collects(700, 1024)]).toEqual([false, true]);
+  expect(collects(15_000, 16_384)).toBeUndefined();
+});
+
+test("collector: an application's contexts get no function gc", () => {
+  collectGarbage();
+  expect(runInNewContext("typeof gc")).toBe(typeof globalThis.gc);
 });

@@ -1,11 +1,11 @@
 /**
- * Runs V8's garbage collector when the process is about to exceed a size limit. Use this only in a
- * program that owns its process.
+ * Runs V8's garbage collector when the process is about to exceed a size limit.
  * @module
  */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import type { Collector } from "../../base/garbage.ts";
+import { residentLimitsIn } from "../../base/memory-budget.ts";
 import { residentBytes } from "./memory.ts";
 
 /** A process that stays above its critical size is shrunk again only after this much growth. */
@@ -20,6 +20,8 @@ export function collectGarbage(shrinks = false): void {
   if (gc === undefined) {
     setFlagsFromString("--expose-gc");
     gc = runInNewContext("gc") as () => void;
+    // The flag affects every later context, including those of an application that embeds a node.
+    if (globalThis.gc === undefined) setFlagsFromString("--no-expose-gc");
   }
   gc();
   // Another thread frees the buffers. The second collection waits for it.
@@ -60,4 +62,10 @@ export function collectorAbove(
     collect(false);
     return true;
   };
+}
+
+/** A collector that runs only when the process nears its memory limit, or null if that is high. */
+export function collectorWithin(memoryBytes: number, parts = thisProcess): Collector | null {
+  const limits = residentLimitsIn(memoryBytes);
+  return limits && collectorAbove(limits.usualBytes, limits.criticalBytes, parts);
 }
