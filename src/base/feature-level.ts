@@ -56,6 +56,8 @@ const featureLevels = {
   "evicted-keyspace": 4,
   /** RESTORE and slot migrations accept Bloom filters, and RESTORE says why it refuses one. */
   "bloom-filters": 5,
+  /** A script's scan, and a command that lists a stream's groups, limit the names that they copy. */
+  "bounded-names": 5,
 } as const;
 
 export type Feature = keyof typeof featureLevels;
@@ -86,6 +88,7 @@ const summaries: Readonly<Record<Feature, string>> = {
   "rdb-version-15": "RESTORE and MIGRATE from Redis 8.10",
   "evicted-keyspace": "eviction that is safe while a script calls SWAPDB",
   "bloom-filters": "Bloom filters",
+  "bounded-names": "memory limits for long names",
 };
 
 /** Describes the changes that a database at this level lacks. */

@@ -47,6 +47,7 @@ type WithoutExample =
   | "checked-counters"
   | "repeated-last-epoch"
   | "evicted-keyspace"
+  | "bounded-names"
   | "undivided-slots";
 
 const table: Record<Exclude<Feature, WithoutExample>, Omit<Example, "feature">> = {

@@ -7,6 +7,7 @@
  */
 
 import { isStrongroomError } from "../../base/errors.ts";
+import { stepNamesBytes } from "../../base/long-names.ts";
 import { expireFieldsCode } from "../../formats/codec/batch.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import { flag } from "../../state/keyspace/resident/entries.ts";
@@ -81,7 +82,7 @@ export class ExpiryCycle {
   step(nowMs: number): number {
     this.busy = false;
     if (this.isPassing) return 0;
-    const found = new Map<number, Buffer[]>();
+    const found = new FoundKeys();
     const { resident } = this.databases;
     const version = resident.index + this.store.durable.appliedIndex + resident.entries.renumbered;
     const holdsAll = resident.holds === "all";
@@ -90,12 +91,12 @@ export class ExpiryCycle {
     // Even if the store has no other keys, a short walk keeps the average lifetimes current.
     const steps = isQuiet || holdsAll ? 1 : storeStepsMax;
     // The store would mostly find the same keys, and has to read each record to get its name.
-    if (count < manyKeys) count += this.sweepStore(nowMs, found, steps);
+    if (count < manyKeys && !found.isFull) count += this.sweepStore(nowMs, found, steps);
     this.propose(found);
     const { fields, fieldsFetch, store } = this;
     const isReady = !store.isCold || fieldsFetch.isReady(() => fields.look(nowMs));
     const isMany = (isReady ? fields.step(nowMs) : 0) + count >= manyKeys;
-    this.busy = isMany || !isReady || this.unread.length > 0;
+    this.busy = isMany || found.isFull || !isReady || this.unread.length > 0;
     this.measure(count);
     return count;
   }
@@ -109,16 +110,17 @@ export class ExpiryCycle {
     this.isPassing = true;
     try {
       for (let end = entries.top; end > 0; yield) {
-        const found = new Map<number, Buffer[]>();
-        const last = Math.min(end, entries.top);
-        end = Math.max(0, last - residentKeysMax);
-        this.hand = end;
-        this.sweepResident(nowMs, found, last - end);
+        const found = new FoundKeys();
+        end = Math.min(end, entries.top);
+        for (let n = 0; n < residentKeysMax && end > 0 && !found.isFull; n++) {
+          this.hand = --end;
+          this.sweepResident(nowMs, found, 1);
+        }
         this.propose(found);
       }
       // The first pass over the store begins at an arbitrary position.
       for (let ends = 0; ends < 2; yield) {
-        const found = new Map<number, Buffer[]>();
+        let found = new FoundKeys();
         const due: Buffer[] = [];
         const visit = (physical: Buffer): void => void due.push(Buffer.from(physical));
         // The store rounds expiries up to seconds.
@@ -127,7 +129,11 @@ export class ExpiryCycle {
         while (!this.fetch.isReady(() => wantAll(this.store, due))) yield;
         for (const physical of due) {
           const root = this.expiredRoot(physical, nowMs);
-          if (root !== null) add(found, root.keyspace, root.buffer, root.keyStart, root.valueStart);
+          if (root !== null) found.add(root.keyspace, root.buffer, root.keyStart, root.valueStart);
+          if (!found.isFull) continue;
+          this.propose(found);
+          found = new FoundKeys();
+          yield;
         }
         this.propose(found);
       }
@@ -137,8 +143,8 @@ export class ExpiryCycle {
     }
   }
 
-  private propose(found: ReadonlyMap<number, Buffer[]>): void {
-    for (const [keyspace, keys] of found) {
+  private propose(found: FoundKeys): void {
+    for (const [keyspace, keys] of found.byKeyspace) {
       const db = this.databases.ids.indexOf(keyspace);
       if (db >= 0) this.proposer.expire(db, keys);
     }
@@ -167,11 +173,11 @@ export class ExpiryCycle {
     this.alive = 0;
   }
 
-  private sweepResident(nowMs: number, found: Map<number, Buffer[]>, slots = residentStep): number {
+  private sweepResident(nowMs: number, found: FoundKeys, slots = residentStep): number {
     const { entries } = this.databases.resident;
     let count = 0;
     const steps = Math.min(slots, entries.top);
-    for (let n = 0; n < steps && count < residentKeysMax; n++) {
+    for (let n = 0; n < steps && count < residentKeysMax && !found.isFull; n++) {
       this.hand = this.hand >= entries.top ? 1 : this.hand + 1;
       const id = this.hand;
       const expireAt = entries.expireAt(id);
@@ -182,13 +188,13 @@ export class ExpiryCycle {
       if (expireAt > nowMs) continue;
       const at = entries.keyAt(id);
       const end = at + entries.keyLength(id);
-      add(found, entries.keyspace(id), entries.buffer(id), at, end);
+      found.add(entries.keyspace(id), entries.buffer(id), at, end);
       count++;
     }
     return count;
   }
 
-  private sweepStore(nowMs: number, found: Map<number, Buffer[]>, steps: number): number {
+  private sweepStore(nowMs: number, found: FoundKeys, steps: number): number {
     if (this.unread.length === 0) this.findExpired(nowMs, steps);
     let count = 0;
     const load = (): void => {
@@ -203,12 +209,16 @@ export class ExpiryCycle {
    * Reads the records of `unread`, and leaves those there that the fetcher has queued. They enter
    * the cache, so that their deletion need not read them again.
    */
-  private loadUnread(nowMs: number, found: Map<number, Buffer[]>): number {
+  private loadUnread(nowMs: number, found: FoundKeys): number {
     const { store, databases } = this;
     const { resident } = databases;
     const physicals = this.unread.splice(0);
     let count = 0;
     for (const [n, physical] of physicals.entries()) {
+      if (found.isFull) {
+        this.unread.push(...physicals.slice(n));
+        break;
+      }
       prefetchFrom(store, physicals, n);
       const root = this.expiredRoot(physical, nowMs);
       if (root === null || !databases.isLive(root.keyspace)) continue;
@@ -216,7 +226,7 @@ export class ExpiryCycle {
       // A resident entry may be newer, and is left to `sweepResident`.
       if (resident.peek(keyspace, buffer, keyStart, valueStart, 0) !== 0) continue;
       if (!resident.isOverfull) resident.adopt(root);
-      add(found, keyspace, buffer, keyStart, valueStart);
+      found.add(keyspace, buffer, keyStart, valueStart);
       count++;
     }
     return count;
@@ -269,16 +279,21 @@ class Lull {
   }
 }
 
-function add(
-  found: Map<number, Buffer[]>,
-  keyspace: number,
-  buffer: Buffer,
-  start: number,
-  end: number,
-): void {
-  const keys = found.get(keyspace) ?? [];
-  if (keys.length === 0) found.set(keyspace, keys);
-  keys.push(Buffer.from(buffer.subarray(start, end)));
+/** The names that one step proposes to delete. */
+class FoundKeys {
+  readonly byKeyspace = new Map<number, Buffer[]>();
+  private bytes = 0;
+
+  get isFull(): boolean {
+    return this.bytes >= stepNamesBytes;
+  }
+
+  add(keyspace: number, buffer: Buffer, start: number, end: number): void {
+    const keys = this.byKeyspace.get(keyspace) ?? [];
+    if (keys.length === 0) this.byKeyspace.set(keyspace, keys);
+    keys.push(Buffer.from(buffer.subarray(start, end)));
+    this.bytes += end - start;
+  }
 }
 
 /** Moving averages of the visited keys' remaining TTL, for INFO keyspace. */

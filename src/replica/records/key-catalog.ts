@@ -7,6 +7,8 @@
  */
 
 import { isStrongroomError } from "../../base/errors.ts";
+import { makeRoom, noteGarbage } from "../../base/garbage.ts";
+import { shortNameBytesMax, stepNamesBytes } from "../../base/long-names.ts";
 import type { PhysicalKeys } from "../../crypto/physical-keys.ts";
 import type { KeyCatalog, ScanPage } from "../../state/keyspace/api.ts";
 import type { MemberVisitor } from "../../state/keyspace/collections.ts";
@@ -269,13 +271,23 @@ export class NodeKeyCatalog implements KeyCatalog {
     const keyspace = this.data.ids[database];
     const { indexRecords } = this.deps.store;
     this.charge(Math.min(indexRecords, stepUnits + 8 * count) * slotUnits);
+    let bytes = 0;
+    let last = -1;
+    let end = 0;
     const next = this.scanStore(keyspace, cursor, count, (physical) => {
+      const place = physical.readUInt32BE(0);
+      // Keys with the same cursor must be returned together.
+      if (end === 0 && bytes >= stepNamesBytes && place !== last) end = place;
+      if (end !== 0) return;
+      last = place;
       if (isStrict && this.isAliveByIndex(physical) === false) return;
       const name = this.readableName(keyspace, physical, isStrict);
       this.charge(nameUnits + (name?.length ?? 0) / 2);
-      if (name !== null) keys.push(name);
+      if (name === null) return;
+      keys.push(name);
+      bytes += name.length;
     });
-    return { cursor: next, keys };
+    return { cursor: end === 0 ? next : BigInt(end), keys };
   }
 
   /** Like `scan`, for a keyspace, and with the expiries. @returns the next cursor. */
@@ -311,21 +323,23 @@ export class NodeKeyCatalog implements KeyCatalog {
     return this.deps.store.scan(keyspace, cursor << 32n, count, visit) >> 32n;
   }
 
-  step(database: number, cursor: bigint, count: number): ScanPage {
+  step(database: number, cursor: bigint, count: number, bytesMax = Infinity): ScanPage {
     this.resolve();
     const keyspace = this.data.ids[database];
     const keys: Buffer[] = [];
     let last = -1;
     let end = 0;
+    let bytes = 0;
     const visit = (physical: Buffer): void => {
       const place = physical.readUInt32BE(0);
       const isKnown = end === 0 && this.isAliveByIndex(physical);
       if (isKnown === false) return;
-      const isBehind = keys.length >= count && place !== last;
+      const isBehind = (keys.length >= count || bytes >= bytesMax) && place !== last;
       const name = isBehind && isKnown ? undefined : this.nameOf(keyspace, physical);
       if (name === null) return;
       if (isBehind) end = place;
       else keys.push(name as Buffer);
+      bytes += name?.length ?? 0;
       last = place;
     };
     let next = cursor;
@@ -382,7 +396,7 @@ export class NodeKeyCatalog implements KeyCatalog {
     if (id !== 0) return this.liveName(id, nowMs);
     if (root.expireAt !== 0 && resident.hasPassed(root.expireAt, nowMs)) return null;
     this.expireAt = root.expireAt;
-    return Buffer.from(buffer.subarray(keyStart, valueStart));
+    return copyOfName(buffer, keyStart, valueStart);
   }
 
   private liveName(id: number, nowMs: number): Buffer | null {
@@ -391,8 +405,16 @@ export class NodeKeyCatalog implements KeyCatalog {
     this.expireAt = entries.expireAt(id);
     execution.checkDeadline(this.expireAt);
     const at = entries.keyAt(id);
-    const name = Buffer.allocUnsafe(entries.keyLength(id));
-    copyBytes(name, 0, entries.buffer(id), at, at + name.length);
-    return name;
+    return copyOfName(entries.buffer(id), at, at + entries.keyLength(id));
   }
+}
+
+function copyOfName(buffer: Buffer, start: number, end: number): Buffer {
+  if (end - start > shortNameBytesMax) {
+    makeRoom(end - start);
+    noteGarbage(end - start);
+  }
+  const name = Buffer.allocUnsafe(end - start);
+  copyBytes(name, 0, buffer, start, end);
+  return name;
 }

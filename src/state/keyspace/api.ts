@@ -238,8 +238,9 @@ export interface KeyCatalog {
   /**
    * The next `count` keys, and those with the same cursor as the last one, however many slots lie
    * between them. All replicas return the same page. @throws STORE_RECORD_DAMAGED.
+   * @param bytesMax - The page also ends once its names have this size.
    */
-  step(database: number, cursor: bigint, count: number): ScanPage;
+  step(database: number, cursor: bigint, count: number, bytesMax?: number): ScanPage;
   /**
    * Visits the names of all unexpired keys, in a node-specific order.
    * @returns false, without visiting any key, if some keys are only on disk.

@@ -242,6 +242,8 @@ export interface StreamView extends Collection<FieldVisitor> {
    * @param part - Identifies the records, if the tree has several such sequences.
    */
   loadAhead?(load: (taken: number) => number, part?: string): void;
+  /** Counts a copy of a name that the command keeps. @throws OverBudget if it may be stopped. */
+  holdName?(length: number): void;
   /** Does not read the value. */
   has(section: number, key: Uint8Array): boolean;
   get(section: number, key: Uint8Array): Buffer | null;

@@ -5,6 +5,8 @@
  * @module
  */
 
+import type { Features } from "../../base/feature-level.ts";
+import { stepNamesBytes } from "../../base/long-names.ts";
 import type { KeyCatalog, Keyspace, ScanPage } from "./api.ts";
 import { commandPrice, keyOverheadBytes } from "./budget.ts";
 
@@ -14,6 +16,8 @@ const cursorEnd = 2 ** 32;
 /** Number of candidate keys from which RANDOMKEY chooses. */
 const randomKeys = 8;
 
+type Owner = Pick<Keyspace, "random" | "budget"> & Features;
+
 export class ScriptCatalog implements KeyCatalog {
   /**
    * Number of records in the index of the node that proposed the script. The size differs between
@@ -21,11 +25,15 @@ export class ScriptCatalog implements KeyCatalog {
    */
   indexRecords = 0;
   private readonly catalog: KeyCatalog;
-  private readonly keyspace: Pick<Keyspace, "random" | "budget">;
+  private readonly keyspace: Owner;
 
-  constructor(catalog: KeyCatalog, keyspace: Pick<Keyspace, "random" | "budget">) {
+  constructor(catalog: KeyCatalog, keyspace: Owner) {
     this.catalog = catalog;
     this.keyspace = keyspace;
+  }
+
+  private get pageBytesMax(): number {
+    return this.keyspace.has("bounded-names") ? stepNamesBytes : Number.POSITIVE_INFINITY;
   }
 
   /** Charges for a share of one pass over the index, and over the keys that the entry has added. */
@@ -52,18 +60,20 @@ export class ScriptCatalog implements KeyCatalog {
   scan(database: number, cursor: bigint, count: number): ScanPage {
     const keys: Buffer[] = [];
     let next = cursor;
+    let bytes = 0;
     do {
       const page = this.step(database, next, Math.min(stepKeys, count - keys.length));
       keys.push(...page.keys);
+      for (const key of page.keys) bytes += key.length;
       next = page.cursor;
-    } while (next !== 0n && keys.length < count);
+    } while (next !== 0n && keys.length < count && bytes < this.pageBytesMax);
     return { cursor: next, keys };
   }
 
   step(database: number, cursor: bigint, count: number): ScanPage {
     const { budget } = this.keyspace;
     budget.pay(commandPrice.scanStep);
-    const page = this.catalog.step(database, cursor, count);
+    const page = this.catalog.step(database, cursor, count, this.pageBytesMax);
     const end = page.cursor === 0n ? cursorEnd : Number(page.cursor);
     this.payForPass(Math.max(0, end - Number(cursor)) / cursorEnd);
     for (const key of page.keys) budget.pay(commandPrice.scannedKey + key.length);

@@ -28,10 +28,10 @@ function matching({ db, keyspace, inner }: CommandContext, pattern: Buffer): Mem
   // The catalog charges for each name.
   const found = new Members(null);
   const every = matchesAll(pattern);
+  const isLimited = inner !== undefined && (inner.isRead || db.has("bounded-names"));
   eachKey(keyspace.directory, db.number, (buffer, start, end) => {
     if (!every && !paidMatch(budget, pattern, buffer, start, end)) return;
-    // The order of the names differs between replicas, so a logged script must see them all.
-    if (inner?.isRead === true) budget.hold(memberBytes(end - start));
+    if (isLimited) budget.hold(memberBytes(end - start));
     found.add(buffer, start, end);
   });
   return found;

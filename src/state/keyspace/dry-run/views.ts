@@ -327,6 +327,9 @@ export class DryRunStream extends DryRunView<StoredStream> implements StreamView
     const name = `${this.key.name} ${part}`;
     pendingRemovals.add(name, load(pendingRemovals.of(name)));
   }
+  holdName(length: number): void {
+    this.view.holdName(length);
+  }
   get(section: number, key: Uint8Array): Buffer | null {
     return this.view.get(section, key);
   }

@@ -177,6 +177,7 @@ export class Group {
     const { from, count } = this.part(section.consumers);
     const found: Consumer[] = [];
     this.stream.records.visit(from, count, (key, start, end, value, at) => {
+      this.stream.records.holdName?.(end - start);
       const name = Buffer.from(key.subarray(start + numberBytes, end));
       found.push(readConsumer(name, value, at));
     });
@@ -186,6 +187,7 @@ export class Group {
   /** The name of a consumer. It is empty for `noConsumer`. */
   consumerName(number: number): Buffer {
     const name = this.stream.records.get(section.consumers, keyOf(this.number + namesBase, number));
+    this.stream.records.holdName?.(name?.length ?? 0);
     return Buffer.from(name ?? "");
   }
 
@@ -467,6 +469,7 @@ export function groupsOf(stream: Stream): Group[] {
   const { from, count } = groupsPart(stream);
   const groups: Group[] = [];
   records.visit(from, count, (key, start, end, value, at, valueEnd) => {
+    records.holdName?.(end - start);
     const name = Buffer.from(key.subarray(start, end));
     groups.push(Group.read(stream, name, value.subarray(at, valueEnd)));
   });

@@ -11,6 +11,9 @@ import { Column } from "../pages/page/rows.ts";
 import { typeStream } from "../resident/resident.ts";
 import { asBuffer, bytesOf, CollectionView } from "./view.ts";
 
+/** The memory of the objects that describe a group or a consumer. */
+const nameOverheadBytes = 256;
+
 export class StoredStream extends CollectionView implements StreamView {
   readonly type = typeStream;
   protected readonly newKind = treeKind.stream;
@@ -18,6 +21,13 @@ export class StoredStream extends CollectionView implements StreamView {
   /** True if all pages of all collections are in memory. */
   get isResident(): boolean {
     return this.resident.holds === "all";
+  }
+
+  holdName(length: number): void {
+    const { budget } = this.resident;
+    // A write that lists names after its first change has already listed them before it.
+    if (budget.isStrict && this.shared.owner.has("bounded-names"))
+      budget.hold(2 * length + nameOverheadBytes);
   }
 
   get(section: number, key: Uint8Array): Buffer | null {
