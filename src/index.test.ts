@@ -34,7 +34,7 @@ test.each([
   expect(existsSync(dataDir)).toBe(false);
 });
 
-test("library: open databases share the default cache, and keep a size that was chosen", async () => {
+test("library: open databases share the default cache, and keep a chosen size", async () => {
   const share = (databases: number) => cacheShareFor(memoryBytes(new NodeDisk()), databases);
   const chosen = 8 << 20;
   const options = { temporary: true, worker: false };

@@ -56,7 +56,7 @@ const featureLevels = {
   "evicted-keyspace": 4,
   /** RESTORE and slot migrations accept Bloom filters, and RESTORE says why it refuses one. */
   "bloom-filters": 5,
-  /** A script's scan, and a command that lists a stream's groups, limit the names that they copy. */
+  /** A script's scan, and a listing of a stream's groups, limit the names that they copy. */
   "bounded-names": 5,
 } as const;
 

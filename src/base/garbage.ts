@@ -1,7 +1,7 @@
 /**
  * Counts large temporary buffers that are no longer referenced. Hazard: V8 is unaware of the
- * container's memory limit and lets hundreds of megabytes of them accumulate between collections. The
- * program and the library therefore install a collector. This never affects results.
+ * container's memory limit and lets hundreds of megabytes of them accumulate between collections.
+ * The program and the library therefore install a collector. This never affects results.
  * @module
  */
 
