@@ -265,7 +265,14 @@ export class NodeKeyCatalog implements KeyCatalog {
     return Number(expires) - Number(known);
   }
 
-  scan(database: number, cursor: bigint, count: number, isStrict = false): ScanPage {
+  /** @param skipped - Receives the physical key of each corrupted record that is left out. */
+  scan(
+    database: number,
+    cursor: bigint,
+    count: number,
+    isStrict = false,
+    skipped?: (physical: Buffer) => void,
+  ): ScanPage {
     this.resolve();
     const keys: Buffer[] = [];
     const keyspace = this.data.ids[database];
@@ -281,7 +288,7 @@ export class NodeKeyCatalog implements KeyCatalog {
       if (end !== 0) return;
       last = place;
       if (isStrict && this.isAliveByIndex(physical) === false) return;
-      const name = this.readableName(keyspace, physical, isStrict);
+      const name = this.readableName(keyspace, physical, isStrict, skipped);
       this.charge(nameUnits + (name?.length ?? 0) / 2);
       if (name === null) return;
       keys.push(name);
@@ -369,7 +376,12 @@ export class NodeKeyCatalog implements KeyCatalog {
    * same holds for a record that the store will fetch, together with those of the other keys.
    * @param isStrict - Throws for a corrupted record, even if its key is cached.
    */
-  private readableName(keyspace: number, physical: Buffer, isStrict = false): Buffer | null {
+  private readableName(
+    keyspace: number,
+    physical: Buffer,
+    isStrict = false,
+    skipped?: (physical: Buffer) => void,
+  ): Buffer | null {
     const id = isStrict ? 0 : this.inMemory.find(this.data.resident.entries, physical);
     if (id !== 0) return this.liveName(id, this.data.nowMs);
     try {
@@ -378,6 +390,7 @@ export class NodeKeyCatalog implements KeyCatalog {
       const isNoted = isStrongroomError(error, "STORE_RECORD_COLD");
       if (isNoted && !this.deps.store.fetcher.isFull) return null;
       if (isStrict || !isStrongroomError(error, "STORE_RECORD_DAMAGED")) throw error;
+      skipped?.(physical);
       return null;
     }
   }

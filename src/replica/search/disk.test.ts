@@ -3,8 +3,9 @@
 // @module-tag virtual-time
 // @module-tag slow
 import { expect, test } from "vitest";
-import { rotStore } from "../../node/testing/corruption.ts";
+import { corruptValue, rotStore } from "../../node/testing/corruption.ts";
 import { MemoryPageCache } from "../../platform/testing/memory-page-cache.ts";
+import { pause } from "../../platform/testing/wait.ts";
 import { float32, type Plain } from "./testing/client.ts";
 import { openSearchNode } from "./testing/rig.ts";
 
@@ -53,6 +54,46 @@ test("disk: a build skips a corrupted document, and raises an alarm", async () =
   expect(client.node.alarms).toEqual([expect.stringMatching(/^record-damaged/)]);
   await client.setUp("DEL bad", "HSET bad t word");
   expect(await client.keys("i", "word")).toEqual(["bad", "good"]);
+});
+
+/** A node that has built its index while the record of "bad", or its page, was corrupted. */
+async function builtWithout(part: "key" | "page") {
+  const { client, disk } = await openSearchNode();
+  // A long name makes the key's own record large, and a long value gets a page.
+  const bytes = 7000;
+  const bad = part === "key" ? "bad".padEnd(bytes) : "bad";
+  const text = part === "key" ? "word" : "word".padEnd(bytes);
+  await client.setUp("HSET good t word", "HSET other t x", ["HSET", bad, "t", text]);
+  await client.node.node.engine.evictAll();
+  const flip = (): void => expect(corruptValue(disk, bytes)).toBe(1);
+  flip();
+  await client.setUp("FT.CREATE i SCHEMA t TEXT");
+  expect(await client.keys("i", "word")).toEqual(["good"]);
+  return { client, bad, flip };
+}
+
+const parts = ["key", "page"] as const;
+
+test.for(parts)("disk: a document is indexed once its %s can be read again", async (part) => {
+  const { client, bad, flip } = await builtWithout(part);
+  const [, id] = (await client.send("FT.AGGREGATE i * WITHCURSOR COUNT 1")) as [Plain, number];
+  await pause(12_000);
+  expect(await client.keys("i", "word")).toEqual(["good"]);
+  flip();
+  await pause(6000);
+  expect(await client.keys("i", "word")).toEqual([bad, "good"]);
+  expect((await client.info("i")).hash_indexing_failures).toBe(0);
+  // A rebuild would have closed the cursor.
+  expect(await client.send("FT.CURSOR DEL i", id)).toBe("OK");
+});
+
+test.for(parts)("disk: DD does not succeed while it misses a corrupted %s", async (part) => {
+  const { client, bad } = await builtWithout(part);
+  expect(await client.send("FT.DROPINDEX i DD")).toMatch("STORE_RECORD_DAMAGED");
+  await client.setUp(["DEL", bad]);
+  await pause(6000);
+  await client.setUp("FT.DROPINDEX i DD");
+  expect(await client.send("DBSIZE")).toBe(0);
 });
 
 test("disk: after a push to a list, each cold hash is indexed with its own fields", async () => {

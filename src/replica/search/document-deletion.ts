@@ -5,6 +5,7 @@
  * @module
  */
 
+import { StrongroomError } from "../../base/errors.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
 import {
   indexChanged,
@@ -12,6 +13,7 @@ import {
   indexedKeysArgs,
 } from "../../state/commands/search/dropindex.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
+import { CommandError } from "../../state/keyspace/errors.ts";
 import type { SearchIndex } from "../../state/search/index/search-index.ts";
 import { type CallOptions, call, unlessError } from "../api/call.ts";
 import type { CommandEngine } from "../api/engine-api.ts";
@@ -31,12 +33,19 @@ export interface Listing {
   readonly ownedSlots: Uint8Array | null;
 }
 
-/** @param local - Must be current. */
+/**
+ * @param local - Must be current.
+ * @throws CommandError if corruption may hide a document, which the deletion would leave behind.
+ */
 export function listingOf(
   local: LocalIndex,
   replica: { databases: Pick<Databases, "ids">; machine: { readonly appliedIndex: number } },
   ownedSlots: Uint8Array | null,
 ): Listing {
+  if (local.hasGaps) {
+    const error = new StrongroomError("STORE_RECORD_DAMAGED", "it may be a document of the index");
+    throw new CommandError(`ERR ${error.explain()}`);
+  }
   const position = { keyspaceId: replica.databases.ids[0], listedAt: replica.machine.appliedIndex };
   return { local, index: local.index as SearchIndex, ...position, ownedSlots };
 }

@@ -57,6 +57,9 @@ const deferredKeyBytes = 128;
 const clockStepMsMax = 5000;
 /** Writes are delayed once the backlog of their index has not been empty for this long. */
 const lagMsMax = 1000;
+/** How often corrupted records are read again, and how many of them, shared among the indexes. */
+const rereadMs = 5000;
+const rereadRecords = 1024;
 
 export class Indexer implements ChangeObserver {
   /** The time that the last call of `advance` saw. */
@@ -84,6 +87,8 @@ export class Indexer implements ChangeObserver {
   private readonly queue = new FairQueue();
   /** The work for keys of several indexes since the last `advance`. */
   private sharedUnits = 0;
+  /** The earliest monotonic time for the next `reread`. */
+  private rereadAtMs = 0;
   /** The batches that still take keys, by the indexes that share them. */
   private readonly openBatches = new Map<readonly LocalIndex[], DeferredKeys>();
   /** Counts the cost of reading records, which must not be limited by a client's budget. */
@@ -378,10 +383,49 @@ export class Indexer implements ChangeObserver {
       this.note(indexes, key, 0, key.length);
     }
     const next = Number(page.cursor);
-    for (const local of this.all)
-      if (local.isScanning) local.unscanned -= (next || passLength) - this.cursor;
+    for (const local of this.all.filter(({ isScanning }) => isScanning)) {
+      for (const physical of page.skipped) local.skip(physical);
+      local.unscanned -= (next || passLength) - this.cursor;
+    }
     this.cursor = next;
     this.budget.charge((page.keys.length + 1) * nameUnits);
+  }
+
+  get isRereadDue(): boolean {
+    const hasGaps = this.all.some((local) => local.hasGaps);
+    return hasGaps && this.deps.clock.monotonicMs() >= this.rereadAtMs;
+  }
+
+  /**
+   * Tries some of the corrupted records again. Hazard: a disk can return wrong bytes only once, or
+   * an operator can put back an intact file, and no write then tells the index about the document.
+   * Must be called inside a read, after `synchronize`. @throws as `advance`.
+   */
+  reread(): void {
+    if (!this.isRereadDue) return;
+    const affected = this.all.filter(({ hasGaps }) => hasGaps);
+    const count = Math.ceil(rereadRecords / affected.length);
+    const firstOf = <T>(set: Set<T>): T[] => set.values().take(count).toArray();
+    let hasHealed = false;
+    for (const local of affected) {
+      const { skipped, index } = local;
+      if (index === null) continue;
+      for (const doc of firstOf(index.unreadable)) {
+        const key = Buffer.from(index.documents.keyOf(doc));
+        local.note(key, 0, key.length);
+      }
+      for (const physical of firstOf(skipped)) {
+        const key = this.documents.keyOfSkipped(physical);
+        // A record that is still corrupted moves to the end.
+        if (skipped.delete(physical) && key === "corrupted") skipped.add(physical);
+        if (key === "corrupted") continue;
+        hasHealed = true;
+        local.isStale ||= local.hasSkippedMore && skipped.size === 0;
+        if (key !== null && this.prefixes.find(key, 0, key.length).includes(local))
+          local.note(key, 0, key.length);
+      }
+    }
+    if (!hasHealed) this.rereadAtMs = this.deps.clock.monotonicMs() + rereadMs;
   }
 
   /** Enforces the memory limit, and decides which writes are refused or delayed. */

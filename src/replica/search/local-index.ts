@@ -20,6 +20,9 @@ const backlogMax = 1_000_000;
 /** The same limit for the memory of the keys that have not reached the backlog yet. */
 const deferredBytesMax = 256 << 20;
 
+/** The maximum number of corrupted records that an index remembers individually. */
+const skippedMax = 10_000;
+
 /** The cost of adding a key with a name of this length to one backlog. */
 export const noteUnits = (length: number): number => 300 + length;
 
@@ -55,6 +58,10 @@ export class LocalIndex {
   isStale = false;
   /** The monotonic time since which the backlog has not been empty, or null. */
   behindSinceMs: number | null = null;
+  /** The physical keys of the corrupted records that the build has passed. Any may be a document. */
+  readonly skipped = new Set<string>();
+  /** True if `skipped` was full, so that only another build finds the remaining records. */
+  hasSkippedMore = false;
   private deferred = new Queue<DeferredKeys>();
   /** The number of keys that have been taken from the first of `deferred`. */
   private takenKeys = 0;
@@ -89,6 +96,16 @@ export class LocalIndex {
     return this.backlogLength > 0 || this.deferred.length > 0;
   }
 
+  /** True if corruption may have kept a document out of the index. */
+  get hasGaps(): boolean {
+    return this.skipped.size > 0 || (this.index?.unreadable.size ?? 0) > 0;
+  }
+
+  skip(physical: string): void {
+    if (this.skipped.size < skippedMax) this.skipped.add(physical);
+    else this.hasSkippedMore = true;
+  }
+
   get isScanning(): boolean {
     return this.index !== null && this.unscanned > 0;
   }
@@ -110,7 +127,8 @@ export class LocalIndex {
     noteGarbage(this.bytes);
     this.index = null;
     this.unscanned = passLength;
-    this.isBuilt = this.isStale = false;
+    this.isBuilt = this.isStale = this.hasSkippedMore = false;
+    this.skipped.clear();
     this.behindSinceMs = null;
     this.deferred = new Queue();
     this.takenKeys = 0;

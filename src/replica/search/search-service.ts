@@ -126,8 +126,10 @@ export class SearchService implements SearchContext {
 
   /** Cursors need the job too, because it closes the expired ones. */
   private get isDue(): boolean {
-    const hasCursors = this.indexer.all.some(({ cursors }) => cursors.size > 0);
-    return this.deps.state.isRunning && (this.hasWork || hasCursors || !this.waiting.isEmpty);
+    const { indexer, waiting } = this;
+    const hasCursors = indexer.all.some(({ cursors }) => cursors.size > 0);
+    if (!this.deps.state.isRunning) return false;
+    return this.hasWork || hasCursors || !waiting.isEmpty || indexer.isRereadDue;
   }
 
   /** While anything else needs the thread, a pause after each slice leaves it half of the time. */
@@ -145,6 +147,7 @@ export class SearchService implements SearchContext {
         if (signal.aborted) return;
         const beganMs = clock.monotonicMs();
         const units = indexer.synchronize() + indexer.advance(indexer.all, sliceUnits);
+        indexer.reread();
         last = { ms: Math.min(clock.monotonicMs() - beganMs, pauseMsMax), units };
       });
       this.job.progressed();

@@ -3,12 +3,13 @@
  * nor as hits or misses, and cause no keyspace events.
  * @module
  */
-import { StrongroomError } from "../../base/errors.ts";
-import type { KeyCatalog, ScanPage } from "../../state/keyspace/api.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import type { ScanPage } from "../../state/keyspace/api.ts";
 import { type Budget, price } from "../../state/keyspace/budget.ts";
 import type { FieldVisitor, HashView } from "../../state/keyspace/collections.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
-import { flag } from "../../state/keyspace/resident/entries.ts";
+import { unreadable } from "../../state/keyspace/removal.ts";
+import { flag, physicalBytes } from "../../state/keyspace/resident/entries.ts";
 import {
   hasPages,
   typeHash,
@@ -17,6 +18,7 @@ import {
 } from "../../state/keyspace/resident/resident.ts";
 import type { DocumentReader, StoredDocument } from "../../state/search/documents/document.ts";
 import type { Store } from "../../storage/store/store.ts";
+import type { NodeKeyCatalog } from "../records/key-catalog.ts";
 import { NamedRecords } from "../records/named-records.ts";
 import type { RecordLoader } from "../records/record-loader.ts";
 
@@ -24,7 +26,7 @@ export interface StoredDocumentsDeps {
   readonly databases: Databases;
   readonly store: Pick<Store, "fetcher" | "isCold">;
   readonly recordLoader: RecordLoader;
-  readonly catalog: KeyCatalog;
+  readonly catalog: Pick<NodeKeyCatalog, "scan">;
   readonly machine: { readonly timeMs: number };
 }
 
@@ -126,13 +128,32 @@ export class StoredDocuments implements DocumentReader {
   /**
    * Returns the next keys of a pass over the database. It includes the keys that have expired since
    * the last log entry, because the clock may still be set back.
+   * @returns also the physical keys of the corrupted records, whose names are unknown.
    * @throws STORE_RECORD_COLD if the step must be repeated after a fetch from the disk.
    */
-  scan(cursor: bigint, count: number): ScanPage {
+  scan(cursor: bigint, count: number): ScanPage & { readonly skipped: readonly string[] } {
     const { databases, catalog, machine } = this.deps;
-    const page = databases.execution.inspect(machine.timeMs, () => catalog.scan(0, cursor, count));
+    const skipped: string[] = [];
+    const skip = (physical: Buffer) => skipped.push(physical.toString("latin1", 0, physicalBytes));
+    const scan = (): ScanPage => catalog.scan(0, cursor, count, false, skip);
+    const page = databases.execution.inspect(machine.timeMs, scan);
     this.requireFetched();
-    return page;
+    return { ...page, skipped };
+  }
+
+  /**
+   * Reads a record that `scan` has skipped.
+   * @returns a copy of its key, or null if it no longer exists.
+   * @throws STORE_RECORD_COLD.
+   */
+  keyOfSkipped(physical: string): Buffer | "corrupted" | null {
+    try {
+      const root = this.deps.recordLoader.loadPhysical(Buffer.from(physical, "latin1"), 0);
+      return root && Buffer.from(root.buffer.subarray(root.keyStart, root.valueStart));
+    } catch (error) {
+      if (isStrongroomError(error, ...unreadable)) return "corrupted";
+      throw error;
+    }
   }
 
   /** Stops an attempt that the engine is going to discard, before it has any further effect. */

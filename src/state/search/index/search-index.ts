@@ -77,6 +77,8 @@ export class SearchIndex {
   /** The most recent failure. It is forgotten with its document, because it names a key. */
   lastFailure: { readonly doc: number; readonly reason: string } | null = null;
   readonly failed = new BitSet();
+  /** The failed documents with a corrupted record, in the order of their last attempts. */
+  readonly unreadable = new Set<number>();
   /** How often a document has used up its whole allowance. */
   exhaustions = 0;
   /** True if the last document was not quick, so that the next one gets the whole allowance. */
@@ -152,6 +154,7 @@ export class SearchIndex {
     const removed = this.remove(doc);
     if (reading?.analyzed) this.add(doc, reading.analyzed, reading.modified);
     else if (reading?.failure) this.noteFailure(doc, reading.failure);
+    if (reading === corrupted) this.unreadable.add(doc);
     // A hash that is not searchable may become so when one of its fields expires.
     const isKept =
       reading !== null && Boolean(reading.analyzed ?? reading.failure ?? reading.expiresAt);
@@ -223,6 +226,7 @@ export class SearchIndex {
   private remove(doc: number): number {
     if (this.failed.has(doc)) {
       this.failed.delete(doc);
+      this.unreadable.delete(doc);
       this.failureCount--;
       if (this.lastFailure?.doc === doc) this.lastFailure = null;
     }
