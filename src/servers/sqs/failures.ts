@@ -8,9 +8,9 @@ import { CommandError } from "../../state/keyspace/errors.ts";
 import { noSuchQueue, SqsError } from "./errors.ts";
 
 const corrupted =
-  "A stored page of the queue is corrupted, and `strongroom verify` shows which file contains " +
-  "it. Restore that file, or discard the messages by purging the queue. If that also fails, " +
-  "delete the queue.";
+  "A stored page of the queue is corrupted. A cluster repairs it without losing a message, so " +
+  "try again. On a single node, `strongroom verify` shows which file contains it. Restore that " +
+  "file, or discard the messages by purging the queue. If that also fails, delete the queue.";
 
 /**
  * Only the first code matters, because a halted node also reports the corruption at which it
