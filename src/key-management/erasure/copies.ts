@@ -5,6 +5,7 @@
  */
 import { StrongroomError } from "../../base/errors.ts";
 import { definePeerCall } from "../../replica/api/peer-call.ts";
+import { originName } from "../../state/commands/server/backup-rows.ts";
 import type { ErasureReplica } from "./erasure-replica.ts";
 import { changeRows } from "./writes.ts";
 
@@ -43,10 +44,16 @@ export async function recordPlaintextCopy(replica: ErasureReplica, host: string)
   if (!isListed(replica, host)) await replica.node.peers.atLeader(recordCopyCall, host);
 }
 
+/** A restored state lacks the hosts that the original has recorded after the restored time. */
+const copiesOfOriginal =
+  "plaintext copies that Redis replicas may have received from the database from which this one " +
+  "is derived";
+
 /** Describes the copies for a certificate. */
-export function plaintextCopies({ erasures }: ErasureReplica): string[] {
-  return (erasures.get("copies") ?? []).map(({ host, sinceMs }) => {
+export function plaintextCopies({ erasures, databases }: ErasureReplica): string[] {
+  const known = (erasures.get("copies") ?? []).map(({ host, sinceMs }) => {
     const since = new Date(sinceMs).toISOString();
     return `plaintext copies that Redis replicas at ${host} have received since ${since}`;
   });
+  return databases.backup.all.has(originName) ? [...known, copiesOfOriginal] : known;
 }
