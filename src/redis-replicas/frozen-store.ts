@@ -121,6 +121,11 @@ export class FrozenStore {
     return work();
   };
 
+  /** The numbers of the segments in which a read has failed. */
+  get suspects(): number[] {
+    return [...this.store.suspects];
+  }
+
   async close(): Promise<void> {
     this.keys.dispose();
     await this.store.close();

@@ -8,12 +8,15 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { parseSlots } from "../base/slots.ts";
 import { TestGroups } from "../cluster/testing/groups.ts";
 import { closeAll, inStep, leaderOf, TestCluster } from "../cluster/testing/nodes.ts";
+import { untilEvent } from "../cluster/testing/repairs.ts";
 import { certified, erase, shiftedClock } from "../key-management/testing/erasing.ts";
-import { replicaOf } from "../node/restore/testing/rig.ts";
+import { BackupRig, replicaOf, shipped } from "../node/restore/testing/rig.ts";
+import { corruptValue } from "../node/testing/corruption.ts";
 import { openTestNode, type TestNode } from "../node/testing/harness.ts";
 import { memoryBytes } from "../platform/process/memory.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
-import { until } from "../platform/testing/wait.ts";
+import { MemoryObjects } from "../platform/testing/memory-objects.ts";
+import { pause, until } from "../platform/testing/wait.ts";
 import type { RedisReplicaMode } from "../replica/api/redis-replicas-api.ts";
 import { replicasOf, TestFollower } from "./testing/follower.ts";
 
@@ -222,6 +225,20 @@ test("service: an erasure aborts the snapshots of all nodes, and lists the repli
   expect([...cluster.disks.values()].some(hasLinks)).toBe(false);
 });
 
+test("service: certificates admit that a restore may have forgotten replicas", async () => {
+  const rig = new BackupRig(new MemoryObjects());
+  const original = await rig.open(new MemoryDisk(), serving);
+  onTestFinished(() => original.node.close());
+  await original.run("set", "tenant:a", "1");
+  await shipped(original);
+  const restored = await rig.openAlone(await rig.restore());
+  onTestFinished(() => restored.node.close());
+  await new TestFollower(original).online();
+  expect(await certified(restored, await erase(restored, "tenant:"))).toMatch("Redis replicas");
+  const { node } = await open();
+  expect(await certified(node, await erase(node, "tenant:"))).not.toMatch("Redis replicas");
+});
+
 test("service: a follower's stream continues through a failover", async () => {
   const cluster = new TestCluster();
   const nodes = [await cluster.open("a", serving), await cluster.open("b", serving)];
@@ -235,6 +252,40 @@ test("service: a follower's stream continues through a failover", async () => {
   expect(await follower.commands()).toEqual(["SET before 1", "SET after 2"]);
   await other.node.close();
   expect(follower.error?.code).toBe("REDIS_REPLICA_INTERRUPTED");
+});
+
+test("service: corruption that only a snapshot has read is repaired", async () => {
+  const cluster = new TestCluster();
+  const nodes = [await cluster.open("a", serving), await cluster.open("b", serving)];
+  onTestFinished(() => closeAll(nodes));
+  await (await leaderOf(nodes)).run("set", "key", "x".repeat(3000));
+  await inStep(nodes);
+  await nodes[1].node.engine.evictAll();
+  expect(corruptValue(cluster.disks.get("b") as MemoryDisk, 3000)).toBe(1);
+  expect((await new TestFollower(nodes[1]).failure())?.code).toBe("REDIS_REPLICA_FAILED");
+  await pause(2000);
+  expect(nodes[1].alarms.join()).toMatch("store-corrupted");
+  await untilEvent(nodes[1], "store-repaired");
+  await until(() => nodes[1].node.engine.redisReplicas !== null);
+  expect((await new TestFollower(nodes[1]).online()).snapshot).toContain("key");
+});
+
+test("service: no replica attaches to a store that the node is about to replace", async () => {
+  const cluster = new TestCluster();
+  const nodes = [await cluster.open("a", serving), await cluster.open("b", serving)];
+  onTestFinished(() => closeAll(nodes));
+  const first = await new TestFollower(nodes[1]).online();
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const role = replicaOf(nodes[1]).clusterRole as unknown as { stop(): Promise<void> };
+  const stop = role.stop.bind(role);
+  vi.spyOn(role, "stop").mockImplementation(() => promise.then(stop));
+  const reopening = replicaOf(nodes[1]).clusterRole.reopen();
+  await first.failure();
+  const second = new TestFollower(nodes[1], { position: first.position });
+  await second.online().catch(() => {});
+  resolve();
+  await reopening;
+  expect(second.error?.code).toBe("REDIS_REPLICA_INTERRUPTED");
 });
 
 test("service: slots migrate only without replicas, and each group sends its own", async () => {

@@ -33,6 +33,7 @@ import { Snapshot } from "./snapshot.ts";
 /** A replica asks again every second, but a snapshot that has failed will probably fail again. */
 const snapshotBackoff = exponentialBackoff(2000, 60_000);
 const failuresMax = 100;
+const closedReason = "the node is stopping, or is reloading its data";
 const lastingFailures = [
   "REDIS_REPLICA_UNSUPPORTED",
   "REDIS_REPLICA_NO_MEMORY",
@@ -73,6 +74,8 @@ export class RedisReplicaService implements RedisReplicas {
   private readonly snapshots = new TurnQueue();
   private sending: RunningSnapshot | null = null;
   private recording: Recording | null = null;
+  /** The replica keeps running for a while after `close`, and Redis reconnects at once. */
+  private isClosed = false;
   private unwatch: () => void = () => {};
   /** The source of the settings, which is the last client's connection, and their last values. */
   private settings!: Pick<RedisReplicaSink, "limits">;
@@ -123,6 +126,7 @@ export class RedisReplicaService implements RedisReplicas {
   private get obstacle(): StrongroomError | null {
     const { state, engine } = this.replica;
     if (this.mode === "off") return new StrongroomError("REDIS_REPLICAS_OFF");
+    if (this.isClosed) return interrupted(closedReason);
     if (this.replica.jobs.isSuspended("redis-replicas"))
       return new StrongroomError("JOB_SUSPENDED", "redis-replicas");
     if (!state.isRunning) return interrupted("the node has halted or is stopping");
@@ -291,7 +295,8 @@ export class RedisReplicaService implements RedisReplicas {
 
   /** Disconnects all replicas. Resolves when no snapshot is left. */
   async close(): Promise<void> {
-    const error = interrupted("the node is stopping, or is reloading its data");
+    const error = interrupted(closedReason);
+    this.isClosed = true;
     for (const link of this.links) link.close(error);
     this.stop(error);
     await this.sending?.done;

@@ -16,6 +16,8 @@ import { encodeSnapshot, type SnapshotFormat } from "./snapshot-encoder.ts";
 export interface SnapshotReader {
   /** Returns null after the last chunk. Calls must not overlap. @throws as `encodeSnapshot`. */
   next(): Promise<Buffer | null>;
+  /** See `FrozenStore.suspects`. It is known once `next` has failed. */
+  suspects(): readonly number[];
   /** Resolves when the files are closed and the copies of the keys are gone. */
   close(): Promise<void>;
 }
@@ -31,7 +33,7 @@ export type WorkerRequest = "next" | "close";
 
 export type WorkerReply =
   | { readonly chunk: Uint8Array | null }
-  | { readonly code: ErrorCode; readonly detail: string };
+  | { readonly code: ErrorCode; readonly detail: string; readonly suspects: readonly number[] };
 
 /** A worker that has not closed after this time, for example while indexing, is terminated. */
 const closeMsMax = 2000;
@@ -42,6 +44,7 @@ class WorkerReader implements SnapshotReader {
   private readonly worker: Worker;
   private readonly exited: Promise<void>;
   private answer: (reply: WorkerReply) => void = () => {};
+  private failedSegments: readonly number[] = [];
   private death: WorkerReply | null = null;
 
   constructor(node: NodeContext, input: WorkerInput) {
@@ -62,7 +65,7 @@ class WorkerReader implements SnapshotReader {
 
   private die(reason: string): void {
     const detail = `the snapshot's worker thread has stopped: ${reason}`;
-    this.death ??= { code: "REDIS_REPLICA_FAILED", detail };
+    this.death ??= { code: "REDIS_REPLICA_FAILED", detail, suspects: [] };
     this.answer(this.death);
   }
 
@@ -71,9 +74,16 @@ class WorkerReader implements SnapshotReader {
     this.answer = resolve;
     this.worker.postMessage("next" satisfies WorkerRequest);
     const reply = this.death ?? (await promise);
-    if ("code" in reply) throw new StrongroomError(reply.code, reply.detail);
+    if ("code" in reply) {
+      this.failedSegments = reply.suspects;
+      throw new StrongroomError(reply.code, reply.detail);
+    }
     const { chunk } = reply;
     return chunk && Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length);
+  }
+
+  suspects(): readonly number[] {
+    return this.failedSegments;
   }
 
   async close(): Promise<void> {
@@ -92,6 +102,7 @@ function inlineReader(node: NodeContext, place: FrozenPlace, format: SnapshotFor
       await node.scheduler.yieldNow();
       return chunks.next().value ?? null;
     },
+    suspects: () => store.suspects,
     close(): Promise<void> {
       chunks.return(null);
       return store.close();

@@ -43,7 +43,7 @@ function nextReply(): WorkerReply {
     return { chunk: done === true ? null : new Uint8Array(value) };
   } catch (error) {
     const { code, detail } = failureOf(error);
-    return { code, detail };
+    return { code, detail, suspects: store?.suspects ?? [] };
   }
 }
 

@@ -98,6 +98,8 @@ export class Snapshot {
   /** Stops encoding and removes the links. */
   async close(): Promise<void> {
     const { disk } = this.replica.node;
+    // The reader has a store of its own, so the node would not notice and repair the corruption.
+    for (const number of this.reader?.suspects() ?? []) this.replica.store.suspects.add(number);
     try {
       await this.reader?.close();
       // Freeing many large files in one step would block clients.
