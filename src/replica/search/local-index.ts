@@ -58,7 +58,7 @@ export class LocalIndex {
   isStale = false;
   /** The monotonic time since which the backlog has not been empty, or null. */
   behindSinceMs: number | null = null;
-  /** The physical keys of the corrupted records that the build has passed. Any may be a document. */
+  /** The physical keys of the corrupted records that the build met. Each may be a document. */
   readonly skipped = new Set<string>();
   /** True if `skipped` was full, so that only another build finds the remaining records. */
   hasSkippedMore = false;
