@@ -480,9 +480,9 @@ export const peerErrors = {
   },
   SLOTS_TARGET_FULL: {
     retryable: false,
-    what: "the target group's key index has no room for the keys of these slots",
-    kept: "nothing was copied, and the slots remain with their current group",
-    todo: "migrate fewer slots, or give the target's nodes more memory",
+    what: "the target group has no room for the keys of these slots",
+    kept: "the slots remain with their current group, and the target deletes its copies",
+    todo: "migrate fewer slots, raise the limit in all groups, or give the target more memory",
   },
   SLOTS_TARGET_UNENCRYPTED: {
     retryable: false,

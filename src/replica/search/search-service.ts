@@ -13,6 +13,7 @@ import type { Args } from "../../state/commands/args.ts";
 import { type CommandSpec, isWrite } from "../../state/commands/command.ts";
 import { transactionRefused } from "../../state/commands/errors.ts";
 import { checkForDeletion, deletesDocuments } from "../../state/commands/search/dropindex.ts";
+import { arrivingKeys, movedKeys } from "../../state/commands/server/moved-keys.ts";
 import { CommandError, overdue } from "../../state/keyspace/errors.ts";
 import { discardReply } from "../../state/machine/discard.ts";
 import {
@@ -299,7 +300,27 @@ export class SearchService implements SearchContext {
    * @throws CommandError if the write is refused.
    */
   admitWrite(spec: CommandSpec, db: number, args: Args, wait?: DiskWait): boolean {
+    if (spec.code === movedKeys.code) return this.admitMigrated(arrivingKeys(args), wait);
     return !this.restrictsWrites || this.admitKeys([{ spec, db, args }], wait, "");
+  }
+
+  /**
+   * A slot migration delivers documents faster than they are indexed. Once the memory may run out,
+   * each batch therefore waits until the earlier ones are indexed, and their size is known.
+   */
+  private admitMigrated(keys: readonly Buffer[], wait: DiskWait | undefined): boolean {
+    const { indexer } = this;
+    const found = keys.flatMap((key) => [...indexer.prefixes.find(key, 0, key.length)]);
+    const affected = [...new Set(found)].filter(({ index }) => index !== null);
+    if (affected.length === 0) return true;
+    const isTight = this.bytes > this.deps.settings.searchBytesMax / 2;
+    const isDecided = (): boolean =>
+      !affected.some((local) =>
+        isTight ? local.isBuilt && local.isBehind : indexer.lagging.includes(local),
+      );
+    if (!isDecided() && wait !== undefined && this.park(wait, isDecided)) return false;
+    if (indexer.isFull) throw errorReply("OOM", "SEARCH_MEMORY_FULL");
+    return true;
   }
 
   /** Like `admitWrite`, for a transaction. */

@@ -26,7 +26,11 @@ export interface GroupSide {
   change(changes: readonly RowChange[]): Promise<boolean>;
   /** The group's current time, by which its keys expire, in ms since 1970. It never decreases. */
   nowMs(): Promise<number>;
-  /** Like `change`, but also writes migrated Redis keys in the same log entry. */
+  /**
+   * Like `change`, but also writes migrated Redis keys in the same log entry.
+   * @throws SLOTS_TARGET_FULL if they do not fit `maxmemory` or `search-bytes-max`. They may have
+   *   been written, so the migration must be rolled back.
+   */
   write(row: RowChange, keys: readonly MovedKey[]): Promise<boolean>;
   /**
    * @throws SLOTS_TARGET_FULL if the group's in-memory index of Redis keys has no room for this
@@ -87,11 +91,14 @@ export class OwnSide implements GroupSide {
    */
   async write(row: RowChange, keys: readonly MovedKey[]): Promise<boolean> {
     const { replica } = this;
+    const bytes = keys.reduce((sum, { payload }) => sum + payload.length, 0);
     const check = (): void => {
       this.requireLeader();
       const { writeRefusal, memory } = replica;
       const refusal = writeRefusal ?? (memory.refusesKeys ? memory.index.error() : null);
-      if (refusal !== null && keys.some(({ payload }) => payload.length > 0)) throw refusal;
+      if (bytes === 0) return;
+      if (refusal !== null) throw refusal;
+      this.requireBytes(bytes);
     };
     const late = (): Error => new StrongroomError("PEER_UNREACHABLE", "the log does not respond");
     const args = movedKeysArgs(row, keys);
@@ -99,25 +106,39 @@ export class OwnSide implements GroupSide {
     // own. Otherwise, two groups that migrate slots to each other could deadlock.
     const options = { check, late, ignoresHolds: true };
     const refusal = errorIn(await call(replica.engine, movedKeys as CommandSpec, 0, args, options));
-    if (refusal === null) return true;
+    if (refusal === null) {
+      // The values can take much more space than their payloads.
+      if (bytes > 0) this.requireBytes(0);
+      return true;
+    }
     if (refusal === rowsChanged) return false;
     // If the write failed because the leader has changed, throw an error after which the source
     // group sends the keys again.
     this.requireLeader();
+    if (refusal.includes("[SEARCH_MEMORY_FULL]"))
+      throw new StrongroomError("SLOTS_TARGET_FULL", "its search indexes reach search-bytes-max");
     throw new StrongroomError("SLOTS_MOVE_FAILED", refusal);
+  }
+
+  private requireBytes(bytes: number): void {
+    this.requireLeader();
+    if (!this.replica.memory.hasRoomFor(bytes))
+      throw new StrongroomError("SLOTS_TARGET_FULL", "its data would exceed maxmemory");
   }
 
   async requireRoom(keyCount: number): Promise<void> {
     const { memory, flusher } = this.replica;
-    const room = (): number => Math.max(0, memory.index.recordsMax - memory.index.records);
+    // Eviction can free the records of the group's own keys, but not those of the arriving ones.
+    const room = (): number =>
+      Math.max(0, memory.index.recordsMax - (memory.evicts ? 0 : memory.index.records));
     this.requireLeader();
-    if (memory.evicts || keyCount <= room()) return;
+    if (keyCount <= room()) return;
     // Deleted keys take up room in the in-memory key index until their deletion is flushed to disk,
     // so flush and check again.
     await flusher.flush();
     memory.index.update();
     if (keyCount <= room()) return;
-    const detail = `the slots have at least ${keyCount} keys, and there is room for ${room()}`;
+    const detail = `they have at least ${keyCount} keys, and its key index has room for ${room()}`;
     throw new StrongroomError("SLOTS_TARGET_FULL", detail);
   }
 }

@@ -18,6 +18,7 @@ import { ReplicaJobs } from "../../../replica/jobs.ts";
 import type { Replica } from "../../../replica/replica.ts";
 import { slotOf } from "../../../state/commands/slot.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
+import { defaultPolicy } from "../../../state/keyspace/resident/access.ts";
 import type { SlotTable } from "../../../state/keyspace/slots/state.ts";
 import { type Fate, push } from "../../testing/clients.ts";
 import { closeAll, leaderOf, TestCluster } from "../../testing/nodes.ts";
@@ -387,6 +388,33 @@ test("slots: nothing is copied to a target whose index cannot hold the keys", as
   expect(await groups.target.leader?.run("dbsize")).toBe(":0\r\n");
   groups.target.tick();
   expect(await groups.migrate("0-4000")).toBe("2 ended 1 0-4000");
+});
+
+test.for(["noeviction", "volatile-lru"] as const)(
+  "slots: a migration does not leave a target with %s above maxmemory",
+  async (name) => {
+    await using groups = await twoGroups();
+    const target = groups.target.leader as Member;
+    target.node.engine.setAccessPolicy({ ...defaultPolicy, name, bytesMax: 2_000_000 });
+    await groups.leader.run("mset", ...pairsOf(300, "v".repeat(10_000), "key"));
+    expect(await groups.migrate(allSlots)).toContain("[SLOTS_TARGET_FULL]");
+    groups.target.tick();
+    await until(() => !target.node.engine.slots.rows.has("leftover"));
+    expect(target.node.engine.isOutOfMemory).toBe(false);
+    expect(await groups.migrate("0-8000")).toBe("2 ended 1 0-8000");
+  },
+);
+
+test("slots: a full cache accepts slots, unless their keys exceed its whole index", async () => {
+  await using groups = await twoGroups(undefined, { indexBytesMax: 300_000 });
+  const target = groups.target.leader as Member;
+  target.node.engine.setAccessPolicy({ ...defaultPolicy, name: "allkeys-lru", bytesMax: 200_000 });
+  await groups.leader.run("mset", ...pairsOf(6000, "v", "key"));
+  expect(await groups.migrate(allSlots)).toContain("[SLOTS_TARGET_FULL]");
+  expect(await target.run("dbsize")).toBe(":0\r\n");
+  groups.target.tick();
+  expect(await groups.migrate("0-2499")).toBe("2 ended 1 0-2499");
+  expect(await groups.migrate("2500-4999")).toBe("3 ended 1 2500-4999");
 });
 
 const elements = (length: number, bytes: number): string[] => Array(length).fill("v".repeat(bytes));

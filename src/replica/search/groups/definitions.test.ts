@@ -52,6 +52,27 @@ test("groups: a migration gives its target the definitions first", async () => {
   expect(namesIn(cluster)).toEqual(["i", "i", "i"]);
 });
 
+test("groups: a migration stops before its target has to discard an index", async () => {
+  const cluster = await SearchCluster.open();
+  const client = cluster.at(0);
+  await client.setUp("FT.CREATE i PREFIX 1 d: SCHEMA t TEXT NOSTEM");
+  for (let n = 0; n < 50; n++) {
+    const text = Array.from({ length: 1000 }, (_, word) => `w${n}x${word}`).join(" ");
+    await cluster.route(["HSET", `d:{${n < 40 ? "a" : "b"}}${n}`, "t", text]);
+  }
+  await cluster.route(["SET", "f", "not indexed"]);
+  const count = () => client.send("FT.SEARCH i * LIMIT 0 0");
+  const before = await count();
+  const { search, engine } = replicaOf(cluster.nodes[1]);
+  engine.settings.set("search-bytes-max", String(search.bytes + 1000));
+  expect(await count()).toEqual(before);
+  expect(search.restrictsWrites).toBe(true);
+  await expect(cluster.migrate(0, 1, "3300")).rejects.toThrow("[SLOTS_TARGET_FULL]");
+  expect(await count()).toEqual(before);
+  await cluster.migrate(0, 1, "3168");
+  expect(await cluster.at(1).send("GET f")).toBe("not indexed");
+});
+
 test("groups: without a group, queries fail and changes can be repeated", async () => {
   const cluster = await SearchCluster.open();
   const client = cluster.at(0);

@@ -51,6 +51,11 @@ function parse(args: Args): Parsed {
   return { row: { name: args.text(0), from: args.text(1), to: args.text(2) }, keys };
 }
 
+/** The names of the keys that the write creates or changes, rather than deletes. */
+export function arrivingKeys(args: Args): Buffer[] {
+  return parse(args).keys.flatMap(({ key, payload }) => (payload.length > 0 ? [key] : []));
+}
+
 /** Null if the key does not exist. @throws CommandError */
 function loadedFrom({ payload }: MovedKey, features: Features): LoadedValue | ValueEdits | null {
   if (payload.length === 0) return null;
