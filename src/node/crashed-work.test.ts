@@ -5,7 +5,7 @@
 // @module-tag virtual-time
 // @module-tag slow
 import { expect, onTestFinished, test, vi } from "vitest";
-import { TestCluster } from "../cluster/testing/nodes.ts";
+import { closeAll, inStep, TestCluster } from "../cluster/testing/nodes.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { until } from "../platform/testing/wait.ts";
 import { nameTag, type WorkKind, workKind } from "../replica/api/activity.ts";
@@ -119,6 +119,36 @@ test("crashes: the jobs of a member are watched while it is still joining", asyn
   expect(watch).toHaveBeenCalledBefore(tick);
   expect(limitTurns).toHaveBeenCalledBefore(tick);
 });
+
+test.for([
+  { causes: ["memory", "memory"], apartMs: 10_000, copies: true },
+  { causes: ["memory", "memory"], apartMs: 3_600_000, copies: false },
+  { causes: ["memory", "signal"], apartMs: 10_000, copies: false },
+  { causes: ["memory"], apartMs: 0, copies: false },
+] as const)(
+  "crashes: after $causes in flushes $apartMs ms apart, a member copies the data: $copies",
+  async ({ causes, apartMs, copies }) => {
+    const cluster = new TestCluster();
+    const nodes = [await cluster.open("a")];
+    onTestFinished(() => closeAll(nodes));
+    const restart = async (): Promise<boolean> => {
+      await nodes.splice(1).at(0)?.node.close();
+      nodes.push(await cluster.open("b", {}, { watchdog }));
+      await inStep(nodes);
+      return nodes[1].alarms.some((one) => one.startsWith("snapshot-received"));
+    };
+    await restart();
+    await nodes[0].run("set", "k", "v");
+    await inStep(nodes);
+    const { activityFile, clock } = replicaOf(nodes[1]).node;
+    const flush = { kind: workKind.none, subject: 0, user: 0 };
+    for (const [n, cause] of causes.entries())
+      activityFile.add({ ...flush, cause, atMs: clock.nowMs() + n * apartMs });
+    expect(await restart()).toBe(copies);
+    await until(() => nodes[1].alarms.some((one) => one.startsWith("work-crashed")));
+    expect(await restart()).toBe(false);
+  },
+);
 
 /** The definitions have the versions 0 to 4. Indexes 1 and 3 are equal. */
 const fields = ["a", "b", "c", "b", "d"];

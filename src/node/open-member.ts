@@ -29,6 +29,7 @@ import type { KeyringFileDocument } from "../control/document.ts";
 import { confirmReplayed } from "../control/reconcile.ts";
 import { folders, type GroupPlace, keyringGroup } from "../replica/api/data-directory.ts";
 import type { LocalPeer } from "../replica/api/peer-network.ts";
+import { diesInOwnWork } from "../replica/crash-reports.ts";
 import type { NodeContext, NodeSystem } from "../replica/node-context.ts";
 import type { Replica } from "../replica/replica.ts";
 import { scrubKeyringFile } from "../replica/scrubber.ts";
@@ -122,6 +123,8 @@ export class MemberOpening {
     // The group that this call replaces may have failed at an entry that other nodes have applied.
     let copyFrom = former?.entryGuard.copyFrom ?? 0;
     if (former !== undefined) this.replacement.closing(former);
+    // A replay would end in the same way, whereas a copy needs no flush.
+    else if (diesInOwnWork(system.activityFile.crashes)) copyFrom = system.progress.formerIndex;
     let lossCause = "";
     for (;;) {
       await closeAll(this.closers.splice(this.kept));

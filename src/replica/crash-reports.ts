@@ -22,6 +22,19 @@ function describeWork({ kind, subject, user }: Crash, { jobs }: Reporter, blocks
   return kind === workKind.delivery ? `the delivery of events for ${request}` : request;
 }
 
+/** Two crashes that are this close together are taken for a crash loop. */
+const loopMsMax = 600_000;
+
+/**
+ * True if the last two processes have run out of memory in the node's own work. A member may have
+ * applied an entry of a leader with more memory, and be unable to flush its changes.
+ */
+export function diesInOwnWork(crashes: readonly Crash[]): boolean {
+  const [first, last] = crashes.slice(-2);
+  if (last === undefined || last.isReported || last.atMs - first.atMs > loopMsMax) return false;
+  return [first, last].every(({ kind, cause }) => kind === workKind.none && cause === "memory");
+}
+
 function report(replica: Reporter, blocks: CommandBlocks): void {
   const { activityFile, alarm, audit } = replica.node;
   const { crashes } = activityFile;
@@ -31,8 +44,9 @@ function report(replica: Reporter, blocks: CommandBlocks): void {
     alarm("work-crashed", `${work}: ${causeTexts[crash.cause]}`);
     audit.note({ event: "node", what: "crash", detail: { work, cause: crash.cause } });
   }
-  const owned = crashes.filter(({ kind }) => kind !== workKind.none);
-  activityFile.replace(owned.map((crash) => ({ ...crash, isReported: true })));
+  // The last one stays in any case, for `diesInOwnWork`.
+  const kept = crashes.filter((crash) => crash.kind !== workKind.none || crash === crashes.at(-1));
+  activityFile.replace(kept.map((crash) => ({ ...crash, isReported: true })));
 }
 
 /** Moves a crash to the replicated blocks. Until then, it counts only on this node. */
