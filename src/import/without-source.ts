@@ -31,7 +31,7 @@ async function findRecords(client: RedisClient, report: Report): Promise<string[
     seen += keys.length;
     report.progress(`looking for the import's records: ${seen} keys checked`);
   }
-  // A process that is loading keys does not notice a new owner.
+  // A process that is still loading keys must not be stopped halfway.
   const loading = [...found].filter(([, { phase }]) => phase === "loading");
   if (loading.length > 0) await delay(quietMs);
   for (const [key, { position }] of loading)

@@ -199,6 +199,59 @@ test("import: a file resumes after a lost connection, and no command runs twice"
   expect(String(await target.call("GET", "n"))).toBe("$5\r\n20000\r\n");
 });
 
+/** A list that is too large for one command. */
+async function fillList(): Promise<void> {
+  for (const client of [source, target]) await client.call("SELECT", "0");
+  for (const client of [source, target]) await client.call("FLUSHALL");
+  await source.call(
+    "EVAL",
+    "for n = 1, 50000 do redis.call('RPUSH', 'l', 'element' .. n) end",
+    "0",
+  );
+}
+
+test("import: of two that wait for the same snapshot, only one loads it", async () => {
+  await fillList();
+  await source.call("CONFIG", "SET", "repl-diskless-sync", "yes", "repl-diskless-sync-delay", "60");
+  await source.call("CONFIG", "SET", "repl-diskless-sync-max-replicas", "2");
+  const url = `redis://127.0.0.1:${redis.port}`;
+  const both = await Promise.all([1, 2].map(() => importer(url, "--finish").ended));
+  await source.call("CONFIG", "SET", "repl-diskless-sync-delay", "0");
+  expect(both.map(({ status }) => status).sort()).toEqual([0, 1]);
+  await expectEqual();
+});
+
+test("import: keys that arrive after another import has finished change nothing", async () => {
+  await fillList();
+  const { promise: held, resolve: hold } = Promise.withResolvers<() => void>();
+  await using proxy = createServer((near) => {
+    const far = connect(node.port, "127.0.0.1");
+    near.on("error", () => far.destroy());
+    near.on("end", () => far.end());
+    far.pipe(near);
+    let isHeld = false;
+    near.on("data", (bytes) => {
+      if (!isHeld && bytes.includes("RPUSH")) {
+        isHeld = true;
+        far.cork();
+        hold(() => far.uncork());
+      }
+      far.write(bytes);
+    });
+  });
+  await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
+  const to = `redis://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  const url = `redis://127.0.0.1:${redis.port}`;
+  const late = startProgram(["import", url, "--finish", "--to", to]);
+  const release = await held;
+  await completed(url, "--flush", "--finish");
+  await target.call("RPUSH", "l", "new");
+  release();
+  const { output } = await late.ended;
+  expect(String(await target.call("LLEN", "l"))).toBe(":50001\r\n");
+  expect(output).toContain("IMPORT_TAKEN_OVER");
+});
+
 test("import: --flush deletes nothing after Ctrl-C", async () => {
   const file = join(temporaryFolder(), "empty.rdb");
   writeFileSync(file, rdbFile([]));

@@ -1,5 +1,5 @@
 /**
- * Imports an RDB file or append-only files. About once per second it records its position in the
+ * Imports an RDB file or append-only files. It regularly records its position in the
  * RDB data, so that a later run can resume there. Keys after that position are sent again, which is
  * harmless. Commands are applied exactly once, like the changes from a running source.
  * @module
@@ -15,7 +15,7 @@ import { placeOf } from "../live/suspect-keys.ts";
 import { loadKeys } from "../load.ts";
 import { checkImport, findingsOf, type Plan, prepareTarget } from "../prepare.ts";
 import { RdbInput } from "../rdb/input.ts";
-import { type ImportRecord, readRecord, recordText } from "../record.ts";
+import { type ImportRecord, readRecord } from "../record.ts";
 import { checkStop, type ImportRequest, mebibytes, SharedReport } from "../report.ts";
 import { layoutOf } from "../shards.ts";
 import { Survey } from "../survey.ts";
@@ -93,13 +93,17 @@ class FileImport {
       database: 0,
       stream: "",
     } as const;
-    const record = { ...(found ?? start), owner };
-    if (record.position > 0) this.report.note(`continuing at ${mebibytes(record.position)}`);
-    if (record.phase === "loading") {
-      if (version !== null) await this.load(client, route, record, version);
-      await client.call("SET", route.recordKey, recordText({ ...start, phase: "following" }));
+    const changes = await ChangesTarget.begin(client, route, (present) => {
+      if (present?.owner !== found?.owner) throw takenOver();
+      return { ...(present ?? start), owner };
+    });
+    const { position, phase } = changes.record;
+    if (position > 0) this.report.note(`continuing at ${mebibytes(position)}`);
+    if (phase === "loading") {
+      if (version !== null) await this.load(changes, version);
+      changes.record = { ...start, phase: "following" };
+      await changes.save();
     }
-    const changes = await ChangesTarget.claim(client, route, (present) => ({ ...present, owner }));
     for (const suspectKey of changes.record.unconfirmed ?? [])
       this.plan.findings.alters(`unconfirmed: ${keyText(placeOf(suspectKey))}: ${unseenReply}`);
     try {
@@ -123,13 +127,12 @@ class FileImport {
       await changes.settle(suspectKey, [["UNLINK", Buffer.from(placeOf(suspectKey).key)]]);
   }
 
-  private async load(client: RedisClient, route: Route, record: ImportRecord, version: number) {
+  private async load(target: ChangesTarget, version: number) {
+    const { record } = target;
     const { file, report, plan } = this;
     const input = new RdbInput(partsOf(file, record.position), record.position);
     await loadKeys({
-      client,
-      route,
-      record,
+      target,
       input,
       report,
       findings: plan.findings,

@@ -97,17 +97,26 @@ export class ChangesTarget {
    * @param change - Returns the new record, given the current one.
    * @throws IMPORT_TAKEN_OVER if the import no longer exists.
    */
-  static async claim(
+  static claim(
     target: RedisClient,
     route: Route,
     change: (present: ImportRecord) => ImportRecord,
   ): Promise<ChangesTarget> {
-    for (;;) {
-      const [, value] = await target.exchange(watching(route));
-      if (value instanceof ReplyError) throw sideError("target", `GET: ${replyText(value)}`);
-      const present = parseRecord(value);
+    return ChangesTarget.begin(target, route, (present) => {
       if (present === null) throw new StrongroomError("IMPORT_TAKEN_OVER");
-      const claimed = new ChangesTarget(target, route, change(present));
+      return change(present);
+    });
+  }
+
+  /** Like `claim`, but the record need not exist. */
+  static async begin(
+    target: RedisClient,
+    route: Route,
+    change: (present: ImportRecord | null) => ImportRecord,
+  ): Promise<ChangesTarget> {
+    for (;;) {
+      const [, value] = await target.callAll(watching(route));
+      const claimed = new ChangesTarget(target, route, change(parseRecord(value)));
       if (Array.isArray((await claimed.attempt([], claimed.record)).outcome)) return claimed;
     }
   }
@@ -139,9 +148,22 @@ export class ChangesTarget {
    * @throws the same errors as `apply`.
    */
   async settle(suspectKey: string, commands: Commands): Promise<void> {
-    const select = this.selecting(placeOf(suspectKey).database);
+    await this.write(placeOf(suspectKey).database, commands, restoredAtOnce);
+    this.record = {
+      ...this.record,
+      suspectKeys: this.suspectKeys.filter((each) => each !== suspectKey),
+    };
+  }
+
+  /**
+   * Runs commands that must all succeed, in as many transactions as they need.
+   * @param atOnce - The maximum number of commands in a transaction.
+   * @throws the same errors as `apply`.
+   */
+  async write(database: number, commands: Commands, atOnce = commands.length): Promise<void> {
+    const select = this.selecting(database);
     await this.requireDatabases([select]);
-    for (let at = 0, count = restoredAtOnce; at < commands.length; ) {
+    for (let at = 0, count = atOnce; at < commands.length; ) {
       const sent = [select, ...commands.slice(at, at + count)];
       const outcome = await this.transact(sent, this.record);
       const isRefused = outcome instanceof ReplyError;
@@ -151,10 +173,6 @@ export class ChangesTarget {
       if (isRefused) count >>= 1;
       else at += count;
     }
-    this.record = {
-      ...this.record,
-      suspectKeys: this.suspectKeys.filter((each) => each !== suspectKey),
-    };
   }
 
   get suspectKeys(): SuspectKeys {
@@ -337,9 +355,11 @@ export class ChangesTarget {
     const inner = [["DEL", key], ...commands, ...ending];
     const again = watching(this.route);
     const replies = await this.target.exchange([["MULTI"], ...inner, ["EXEC"], ...again]);
-    const [result, , after] = replies.slice(-3) as [Value, Value, Value];
+    const [result, watched, after] = replies.slice(-3) as [Value, Value, Value];
     const refused = replies.findIndex((reply) => reply instanceof ReplyError);
     const owner = parseRecord(after)?.owner;
+    // Without the watch, the next transaction would also run after a takeover.
+    if (watched instanceof ReplyError) throw this.refused(["WATCH"], watched);
     if (after instanceof ReplyError) throw this.refused(["GET"], after);
     if (result instanceof ReplyError) {
       if (tooLarge.test(result.message)) return { outcome: result, owner };

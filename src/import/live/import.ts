@@ -21,7 +21,7 @@ import type { ScanRequest } from "../scan/session.ts";
 import { expiryDriftMs, readByScan } from "../scan/values.ts";
 import { layoutOf, locate, mastersOf, type Shard, slotsMoved, withClient } from "../shards.ts";
 import { Survey } from "../survey.ts";
-import { type Route, retryDeadlineMs, Target, takenOver, together } from "../target.ts";
+import { keyCounts, type Route, retryDeadlineMs, Target, takenOver, together } from "../target.ts";
 import { beginFinishing, ChangesTarget } from "./changes-target.ts";
 import { SourceFollower } from "./follower.ts";
 import { restoreExpiries } from "./restore-expiries.ts";
@@ -72,7 +72,6 @@ class LiveImport implements Plan {
   private keys = 0;
   /** True once the checks have passed, after which the target may have changed. */
   private hasBegun = false;
-  private isUnreadable = false;
 
   constructor(request: LiveRequest, masters: readonly Shard[], target: Target) {
     this.request = request;
@@ -193,14 +192,7 @@ class LiveImport implements Plan {
     try {
       if (source !== null)
         await withClient(this.target.connect(flow.route.group), (client) =>
-          // No command may still be on its way when `discardLoaded` empties the target.
-          this.load(flow, client, source).catch(async (error) => {
-            if (this.isUnreadable || isStrongroomError(error, "IMPORT_FORMAT_UNKNOWN")) {
-              this.isUnreadable = true;
-              await client.call("SELECT", "0");
-            }
-            throw error;
-          }),
+          this.load(flow, client, source),
         );
       await this.follow(flow, source);
     } finally {
@@ -226,11 +218,15 @@ class LiveImport implements Plan {
       stream,
     };
     const finishData = await source.beginData();
+    // Another import may have begun, or even finished, while the source prepared its snapshot.
+    const isFilled = route.source.slots === null && (await keyCounts(client)).size > 0;
+    const target = await ChangesTarget.begin(client, route, (present) => {
+      if (present !== null || isFilled) throw takenOver();
+      return record;
+    });
     const input = new RdbInput(source.read);
     const { streamDatabase: database } = await loadKeys({
-      client,
-      route,
-      record,
+      target,
       input,
       report,
       findings,
@@ -242,8 +238,8 @@ class LiveImport implements Plan {
       },
     });
     await finishData(input);
-    const following = { ...record, phase: "following", position, database } as const;
-    await client.call("SET", route.recordKey, recordText(following));
+    target.record = { ...record, phase: "following", position, database };
+    await target.save();
     source.report(position);
     flow.isLoading = false;
     if (this.flows.some(({ isLoading }) => isLoading)) return;
