@@ -105,3 +105,11 @@ test.each([
   expect((await indexesOf({ exchange }, findings)).get("i")?.command).toBeNull();
   expect(lines.join("\n")).toMatch(new RegExp(`index "i": .*${reason}[^]*any aliases`));
 });
+
+test("import: a target without a leader has not refused an index", async () => {
+  const { findings, lines } = newFindings(true);
+  const target = { exchange: async () => [new ReplyError("CLUSTERDOWN no leader")] };
+  const indexes = new Map([["i", { command: ["FT.CREATE", "i"], aliases: [] }]]);
+  await expect(createIndexes(target, indexes, findings)).rejects.toThrow("IMPORT_TARGET_FAILED");
+  expect(lines).toEqual([]);
+});

@@ -6,7 +6,7 @@
  */
 import { ReplyError, type Value } from "../../resp/values.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
-import { RedisClient, replyText } from "../client.ts";
+import { RedisClient, replyText, sideError } from "../client.ts";
 import { type Findings, quoted } from "../findings.ts";
 import type { Report } from "../report.ts";
 import { locate, type Shard, withClient } from "../shards.ts";
@@ -92,6 +92,9 @@ export async function createIndexes(
 ): Promise<void> {
   const change = async (name: string, ...words: string[]): Promise<boolean> => {
     const reply = await ask(target, ...words);
+    // The command was not executed, and the caller repeats it once the target has a leader.
+    if (reply instanceof ReplyError && reply.code === "CLUSTERDOWN")
+      throw sideError("target", `${words[0]}: ${replyText(reply)}`);
     if (reply instanceof ReplyError)
       findings.alters(`the target refuses ${words[0]} for ${shown(name)}: ${replyText(reply)}`);
     return !(reply instanceof ReplyError);
