@@ -252,6 +252,21 @@ test("import: keys that arrive after another import has finished change nothing"
   expect(output).toContain("IMPORT_TAKEN_OVER");
 });
 
+test("import: SCAN replaces another import only if it may disconnect it", async () => {
+  await fillList();
+  const url = `redis://127.0.0.1:${redis.port}`;
+  const to = `redis://limited:secret@127.0.0.1:${node.port}`;
+  await target.call(..."ACL SETUSER limited on >secret ~* +@all -@admin".split(" "));
+  const words = ["import", url, "--method", "scan", "--to", to];
+  const first = startProgram(words);
+  await says(first, "follows the source");
+  first.signal("SIGKILL");
+  const { output } = await startProgram([...words, "--flush", "--finish"]).ended;
+  expect(output).toContain("needs +client|list +client|kill");
+  await completed(url, "--method", "scan", "--flush", "--finish");
+  await expectEqual();
+});
+
 test("import: --flush deletes nothing after Ctrl-C", async () => {
   const file = join(temporaryFolder(), "empty.rdb");
   writeFileSync(file, rdbFile([]));

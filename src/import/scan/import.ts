@@ -17,7 +17,7 @@ import { Survey } from "../survey.ts";
 import { keyCounts, type Route, retryDeadlineMs, type Target } from "../target.ts";
 import { ChangeFeed } from "./feed.ts";
 import { FeedGap } from "./follower.ts";
-import { deferToOwner, heartbeatMs } from "./ownership.ts";
+import { deferToOwner, heartbeatMs, requireFencing } from "./ownership.ts";
 import { type ScanRequest, ScanSession, type ScanTask } from "./session.ts";
 import { readByScan } from "./values.ts";
 
@@ -88,7 +88,8 @@ class ScanImport implements Plan, ScanTask {
   async run(): Promise<number> {
     const { request, target, route } = this;
     const { report } = request;
-    let record = request.filled === "flush" ? null : await scanRecordIn(target);
+    const earlier = await scanRecordIn(target);
+    let record = request.filled === "flush" ? null : earlier;
     if (record?.source !== this.source) record = null;
     if (record?.phase === "finishing")
       report.note("an earlier command has made the cut-over, so later writes are not copied");
@@ -96,6 +97,7 @@ class ScanImport implements Plan, ScanTask {
     if (record?.phase !== "finishing") {
       if (!(await this.probeFeeds()) && !request.finishes)
         throw new StrongroomError("IMPORT_NO_CHANGE_FEED");
+      if (earlier !== null) await target.each(requireFencing);
       await prepareTarget(this);
       await this.follow();
     } else if (record.isInexact)

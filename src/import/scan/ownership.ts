@@ -6,7 +6,8 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { StrongroomError } from "../../base/errors.ts";
-import type { RedisClient } from "../client.ts";
+import { ReplyError } from "../../resp/values.ts";
+import { type RedisClient, replyText, sideError } from "../client.ts";
 import { type ImportRecord, parseRecord, readRecord, recordText } from "../record.ts";
 import { checkStop, type ImportRequest } from "../report.ts";
 import { type Route, type Target, takenOver } from "../target.ts";
@@ -58,6 +59,19 @@ export async function fenceOthers(client: RedisClient, owner: string): Promise<v
   );
   const others = [...rows].filter(([, , name]) => name !== owner);
   await client.exchange(others.map(([, id]) => ["CLIENT", "KILL", "ID", id]));
+}
+
+/** @throws IMPORT_TARGET_FAILED if `fenceOthers` would have no effect. */
+export async function requireFencing(client: RedisClient): Promise<void> {
+  const unusedId = String(Number.MAX_SAFE_INTEGER);
+  const replies = await client.exchange([
+    ["CLIENT", "LIST", "ID", unusedId],
+    ["CLIENT", "KILL", "ID", unusedId],
+  ]);
+  const refusal = replies.find((reply) => reply instanceof ReplyError);
+  if (refusal === undefined) return;
+  const need = "to replace an unfinished import, its user needs +client|list +client|kill";
+  throw sideError("target", `${need}: ${replyText(refusal)}`);
 }
 
 function requireRecord(record: ImportRecord | null): ImportRecord {
