@@ -1,7 +1,15 @@
 // Goal: the drill of docs/operations/second-site.md shows what a failover with the same file would
 // do, and leaves the backup, the running standby and the configuration as they were.
+// The way back neither returns to the first site's old data, nor lets it serve an empty database.
 // Method: runs the guide's commands with the guide's file, to which an outdated password is added.
-import { existsSync, globSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  globSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { startProgram } from "../support/program.ts";
@@ -96,4 +104,42 @@ test("second site: the drill uses the real configuration, and changes nothing el
     expect(readFileSync(inFolder(name), "utf8")).toBe(text);
   expect((await fetch(`http://${host}:${healthPort}/readyz`)).status).toBe(200);
   expect(await original.call("GET", "card")).toBe("4111");
+});
+
+test("second site: the way back serves neither the old data nor an empty database", async () => {
+  const [oldBackup, secondBackup, newBackup] = [1, 2, 3].map(() => temporaryFolder());
+  const first = new Server({ stateDir: inFolder("first-state"), flags: ["--backup", oldBackup] });
+  const second = new Server({ kek: first.kek, flags: ["--backup", secondBackup] });
+  const atFirst = (line: string, backup: string) => {
+    const text = `data-dir ${first.dataDir}\nkek ${first.spec}\nbackup ${backup}\n`;
+    writeFileSync(inFolder("first.conf"), text, { mode: 0o600 });
+    return run(`${line} --state-dir ${first.stateDir}`);
+  };
+  const write = async (server: Server, value: string): Promise<void> => {
+    await (await (await server.start()).client()).call("SET", "site", value);
+    await server.stop();
+  };
+  await write(first, "first");
+  const from = `--backup ${oldBackup} --kek ${first.spec}`;
+  expect((await run(`backup restore ${from} --data-dir ${second.dataDir}`).ended).status).toBe(0);
+  await write(second, "second");
+
+  renameSync(first.dataDir, `${first.dataDir}.old`);
+  const [firstStep] = sectionOf(6).split("\n2. ");
+  for (const line of firstStep.match(/(?<=`strongroom )[^`]+/g) ?? [])
+    await atFirst(line, oldBackup).ended;
+  first.flags = ["--backup", newBackup];
+  await expect(first.start()).rejects.toThrow("DATA_DIR_EMPTIED");
+
+  const [timeline] = readdirSync(join(secondBackup, "0"));
+  const [follow] = sectionOf(6).match(/(?<=\$ strongroom ).*/) ?? [""];
+  const following = follow.replace("ID", timeline);
+  expect((await atFirst(following, oldBackup).exit()).output).toContain("BACKUP_TIMELINE_UNKNOWN");
+  const standby = atFirst(following, secondBackup);
+  await standby.untilPrinted("the standby is following");
+  await standby.stop();
+  const promotion = atFirst("backup restore --promote --config first.conf", secondBackup);
+  expect((await promotion.ended).output).toContain(`promoted the standby of timeline ${timeline}`);
+  expect(await (await (await first.start()).client()).call("GET", "site")).toBe("second");
+  await first.stop();
 });
