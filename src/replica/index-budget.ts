@@ -27,6 +27,8 @@ const share = { alarm: 0.9, calm: 0.85, exhausted: 9 / 8 } as const;
 /** Writers wait for the slots of deleted keys until no compaction has finished for this long. */
 const waitMsMax = 30_000;
 const enrollmentCheckMs = 5000;
+/** How long after its own start a node expects that the others may still be loading their stores. */
+const othersStartMsMax = 600_000;
 
 interface Parts {
   readonly node: NodeContext;
@@ -47,6 +49,9 @@ export class IndexBudget {
   private otherBytes: number;
   /** The `bytesMax` of the other nodes. A node that is down keeps its limit. */
   private readonly limits = new Map<string, number>();
+  /** The ids of the group's nodes, running or not. Null until they have been read from etcd. */
+  private enrolled: readonly string[] | null = null;
+  private readonly startedMs: number;
   /** The other node with the lowest limit, and one that has no free slots. */
   private smallest: { nodeId: string; bytesMax: number } | null = null;
   private crowdedNode: string | null = null;
@@ -61,6 +66,7 @@ export class IndexBudget {
     this.parts = parts;
     this.searchBytes = searchBytes;
     this.otherBytes = parts.node.etcdBytes;
+    this.startedMs = parts.node.clock.monotonicMs();
     parts.store.compactor.indexSlotsMax = () => this.slotsMax;
     parts.cluster?.reportIndex(() => ({ bytesMax: this.bytesMax, isFull: this.isCrowded }));
     if (parts.cluster !== null) this.addEnrollmentJob();
@@ -111,7 +117,18 @@ export class IndexBudget {
 
   /** Such a node evicts nothing for its own limit, because it will yield to a larger one. */
   get awaitsLargerLeader(): boolean {
-    return this.isTooSmall && this.hasRoomElsewhere;
+    return this.isTooSmall && (this.hasRoomElsewhere || this.expectsOthers);
+  }
+
+  /**
+   * True if a node whose limit is unknown may still be starting. A node appears in etcd only after
+   * it has loaded its store, so the smallest one can be the first to lead after a power failure.
+   */
+  private get expectsOthers(): boolean {
+    const { cluster, node } = this.parts;
+    if (cluster === null || node.clock.monotonicMs() - this.startedMs >= othersStartMsMax)
+      return false;
+    return this.enrolled?.some((id) => id !== node.identity.id && !this.limits.has(id)) ?? true;
   }
 
   /** True while writers must wait, because deleted keys occupy the remaining slots. */
@@ -171,15 +188,17 @@ export class IndexBudget {
         this.smallest = { nodeId, bytesMax };
   }
 
-  /** Lifts the limit of a node that has been forgotten. */
+  /** Reads which nodes belong to the group, and lifts the limit of one that has been forgotten. */
   private addEnrollmentJob(): void {
     const { jobs, cluster, node } = this.parts;
     const isUp = (id: string) => cluster?.members.some((one) => one.alive && one.nodeId === id);
-    const isDue = (): boolean => this.smallest !== null && !isUp(this.smallest.nodeId);
+    const isDue = (): boolean =>
+      (this.smallest !== null && !isUp(this.smallest.nodeId)) ||
+      (this.isTooSmall && this.expectsOthers);
     jobs.whileServing("index-limits", { everyMs: enrollmentCheckMs, isDue }, async () => {
-      const enrolled = (await node.cluster?.root.nodes()) ?? [];
-      for (const id of this.limits.keys())
-        if (!enrolled.some(({ nodeId }) => nodeId === id)) this.limits.delete(id);
+      const enrolled = ((await node.cluster?.root.nodes()) ?? []).map(({ nodeId }) => nodeId);
+      this.enrolled = enrolled;
+      for (const id of this.limits.keys()) if (!enrolled.includes(id)) this.limits.delete(id);
     });
   }
 

@@ -62,3 +62,37 @@ test("small leader: a stopping leader prefers a node that has just recovered", a
   await a.node.cluster?.stepAside();
   expect(await leaderOf(nodes)).toBe(recovered);
 });
+
+/** Stops both nodes, and starts only the small one, as if the other were still loading its store. */
+async function restartSmallFirst() {
+  const { cluster, nodes } = await withSmallNode();
+  await closeAll(nodes.splice(0).reverse());
+  const small = await cluster.open("small", { indexBytesMax: (keys / 2) * indexSlotBytes });
+  nodes.push(small);
+  small.node.engine.setAccessPolicy(policy);
+  await leaderOf([small]);
+  return { cluster, nodes, small };
+}
+
+test("small leader: it evicts nothing while the other nodes may still be starting", async () => {
+  const { cluster, nodes, small } = await restartSmallFirst();
+  await pause(120_000);
+  expect(await sizeAt(small)).toBe(keys);
+  const a = await cluster.open("a");
+  nodes.push(a);
+  await leaderOf([a]);
+  expect(await sizeAt(a)).toBe(keys);
+});
+
+test("small leader: it waits only ten minutes for a node that does not start", async () => {
+  const { small } = await restartSmallFirst();
+  await pause(630_000);
+  expect(await sizeAt(small)).toBeLessThan(keys / 2);
+});
+
+test("small leader: it evicts as soon as the other nodes turn out to be small too", async () => {
+  const { cluster, nodes, small } = await restartSmallFirst();
+  nodes.push(await cluster.open("a", { indexBytesMax: (keys / 2) * indexSlotBytes }));
+  await pause(30_000);
+  expect(await sizeAt(small)).toBeLessThan(keys / 2);
+});
