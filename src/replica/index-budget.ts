@@ -27,7 +27,7 @@ const share = { alarm: 0.9, calm: 0.85, exhausted: 9 / 8 } as const;
 /** Writers wait for the slots of deleted keys until no compaction has finished for this long. */
 const waitMsMax = 30_000;
 const enrollmentCheckMs = 5000;
-/** How long after its own start a node expects that the others may still be loading their stores. */
+/** How long after its own start a node expects that the others may still be starting. */
 const othersStartMsMax = 600_000;
 
 interface Parts {

@@ -63,7 +63,7 @@ test("small leader: a stopping leader prefers a node that has just recovered", a
   expect(await leaderOf(nodes)).toBe(recovered);
 });
 
-/** Stops both nodes, and starts only the small one, as if the other were still loading its store. */
+/** Stops both nodes, and starts only the small one, as if the other were still loading. */
 async function restartSmallFirst() {
   const { cluster, nodes } = await withSmallNode();
   await closeAll(nodes.splice(0).reverse());
