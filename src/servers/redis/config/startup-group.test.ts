@@ -145,6 +145,14 @@ test("group options: a late file keeps a user whom a command has created again",
   expect(await everywhere((node) => accepted(node, "app x", "app y"))).toBe("app y");
 });
 
+test("group options: an option that another node has removed can be added again", async () => {
+  for (const node of nodes) await startWith(node, { parameters: { maxmemory: "1" } });
+  await startWith(nodes[0], { parameters: { maxmemory: "2" } });
+  await startWith(nodes[1], {});
+  await startWith(nodes[1], { parameters: { maxmemory: "2" } });
+  expect(await everywhere((node) => parameterOf(node, "maxmemory"))).toBe("2");
+});
+
 test("group options: an edit that waits for the leader gives way to a later command", async () => {
   for (const node of nodes) await startWith(node, version("a"));
   const { cluster } = nodes[1].node;

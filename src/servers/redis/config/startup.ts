@@ -231,7 +231,10 @@ export class StartupSettings {
     const latest = new Map(history.latestOptions(set));
     for (const [name, former] of previous ? [...previous.options, ...previous.known] : [])
       if (latest.get(name) === former && options.get(name) !== former) latest.delete(name);
-    for (const edit of optionsOf(decisions.filter(({ isEdit }) => isEdit))) latest.set(...edit);
+    for (const { name, option } of decisions.filter(({ isEdit }) => isEdit)) {
+      if (option === undefined) latest.delete(name);
+      else latest.set(name, option);
+    }
     return [...history.recording(set, start), ...history.recordingLatest(set, latest, newest)];
   }
 
