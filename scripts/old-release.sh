@@ -1,7 +1,7 @@
 #!/bin/sh
 # Usage: old-release.sh first|second|third|fourth
-# Prints the path of the program of one of 1.0.0-rc.1 to rc.4. The first call builds it from the
-# repository's history, unless its variable below names a built checkout.
+# Prints the path of an old release's program (1.0.0-rc.1 to rc.4). The first call builds it from
+# the repository's history, unless its variable below names a built checkout.
 set -eu
 case $1 in
 first)

@@ -44,7 +44,7 @@ function report(replica: Reporter, blocks: CommandBlocks): void {
     alarm("work-crashed", `${work}: ${causeTexts[crash.cause]}`);
     audit.note({ event: "node", what: "crash", detail: { work, cause: crash.cause } });
   }
-  // The last one stays in any case, for `diesInOwnWork`.
+  // The last crash is always kept, because `diesInOwnWork` compares the next one with it.
   const kept = crashes.filter((crash) => crash.kind !== workKind.none || crash === crashes.at(-1));
   activityFile.replace(kept.map((crash) => ({ ...crash, isReported: true })));
 }

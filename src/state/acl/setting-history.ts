@@ -197,7 +197,7 @@ export class SettingHistory {
   /** @param text - The ACL file, if it becomes the newest one with the same write. */
   recordingLatest(set: OptionSet, options: Start["options"], text?: string): RowChange[] {
     const newest = text === undefined ? this.rows.get(fileRow) : this.hash(text);
-    const record = { options: [...options], ...(set === "users" && { file: newest }) };
+    const record = { options: [...options], file: set === "users" ? newest : undefined };
     return changed([this.row(latestRows + set, options.size > 0 ? JSON.stringify(record) : "")]);
   }
 

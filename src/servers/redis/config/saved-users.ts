@@ -74,19 +74,14 @@ export function noteSaved(server: Server, text: string): Promise<void> {
 export function noteRewritten(server: Server, values: ReadonlyMap<string, string>): Promise<void> {
   const { history } = server.users;
   const password = values.get(digestName);
-  const parameters = [...values]
-    .filter(([name]) => storedNames.includes(name))
-    .map(([name, value]) => [name, history.digestOf(normalized(name, value))] as const);
-  return record(server, () => [
-    ...history.recordingLatest(
-      "parameters",
-      new Map([...history.latestOptions("parameters"), ...parameters]),
-    ),
-    ...(password
-      ? history.recordingLatest(
-          "password",
-          new Map([[passwordSetting, history.digestOf(password)]]),
-        )
-      : []),
-  ]);
+  return record(server, () => {
+    const parameters = new Map(history.latestOptions("parameters"));
+    for (const [name, value] of values)
+      if (storedNames.includes(name))
+        parameters.set(name, history.digestOf(normalized(name, value)));
+    const rows = history.recordingLatest("parameters", parameters);
+    if (!password) return rows;
+    const passwords = new Map([[passwordSetting, history.digestOf(password)]]);
+    return [...rows, ...history.recordingLatest("password", passwords)];
+  });
 }
