@@ -417,10 +417,26 @@ export class GroupEngine implements Engine {
     wait?: DiskWait,
   ): WriteOutcome {
     const tokens = watches as readonly Token[];
+    if (wait !== undefined && this.awaitsWatchedEntry(tokens, wait)) return "waiting";
     if (!commands.some(({ spec }) => isWrite(spec)))
       return this.reads.exec(client, commands, tokens, wait);
     const watched = tokens.length === 0 ? null : this.watchedTransaction(client, commands, tokens);
     return this.submitter.transaction(client, commands, watched, wait);
+  }
+
+  /**
+   * A follower may learn of a commit before the leader does, and pass on watches that it has
+   * checked up to that entry. @returns true if EXEC must wait until this node has applied it.
+   */
+  private awaitsWatchedEntry(tokens: readonly Token[], wait: DiskWait): boolean {
+    const { proposer, scheduler } = this.deps;
+    if (proposer.quiet || !this.reads.watched.isBehind(tokens)) return false;
+    wait.isWaiting = true;
+    void scheduler.delay(1).then(() => {
+      wait.isWaiting = false;
+      wait.resume();
+    });
+    return true;
   }
 
   /** Creates a transaction that submits itself again if its conditions fail without a change. */

@@ -113,6 +113,11 @@ export class WatchedKeys implements WatchObserver, MovableWatches {
     return this.machine.appliedIndex < token.checkedIndex;
   }
 
+  /** True if another node has checked these watches against entries that this one lacks. */
+  isBehind(tokens: readonly Token[]): boolean {
+    return tokens.some((token) => token.state === "unchanged" && this.precedes(token));
+  }
+
   /**
    * True if no key has changed so far. The tokens' conditions then describe the current state.
    * @throws CommandError if the answer is unknown.

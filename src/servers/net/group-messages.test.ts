@@ -22,6 +22,7 @@ async function checked(writes: boolean) {
   const disturbances: string[] = [];
   group.links.delayMs = () => (below(20) === 0 ? below(60) : below(3));
   group.entryDelays.fill(() => pause(below(4)));
+  group.commitDelay = async () => below(4) === 0 && pause(below(8));
   const check = new MessageCheck({
     channel: "news",
     nodeCount: 3,

@@ -84,6 +84,7 @@ test.each(Array.from({ length: sized(1, 20) }, (_, n) => n + 1))(
     const group = await Group.open();
     group.links.delayMs = () => below(4);
     group.entryDelays.fill(async () => below(8) === 0 && pause(below(20)));
+    group.commitDelay = async () => below(4) === 0 && pause(below(20));
     let isRunning = true;
     const repeat = async (step: () => Promise<unknown>): Promise<void> => {
       while (isRunning) await step().then(() => pause(below(20)));
@@ -99,7 +100,8 @@ test.each(Array.from({ length: sized(1, 20) }, (_, n) => n + 1))(
         const write = async (): Promise<void> => {
           history.push(model.step(below(1000), db));
           expect(await writer(history.at(-1)!)).not.toContain("-");
-          if (/px|pexpire/.test(history.at(-1)!)) await pause(5);
+          // A key expires only once the writes from before its deadline have been applied.
+          if (/px|pexpire/.test(history.at(-1)!)) await pause(5).then(() => writer("set other 1"));
         };
         await write();
         model.hasChanged = false;
@@ -185,6 +187,25 @@ test.each(changes)(
     group.links.delayMs = () => 0;
     await group.handOver(2);
     expect(await client(exec)).toBe(reply);
+  },
+);
+
+test.each(changes)(
+  "moving watches: the client's node is ahead of the next leader, after %s and %s",
+  async (before, change, reply) => {
+    const group = await Group.open();
+    const [client, reader] = [group.session(2), group.session(2)];
+    await client(`${before}; watch k`);
+    await reader("watch k");
+    await group.handOver(1);
+    group.commitDelay = () => pause(200);
+    const changing = group.session(1)(change);
+    await pause(50);
+    expect(group.servers[2].engine.appliedIndex).toBeGreaterThan(
+      group.servers[1].engine.appliedIndex,
+    );
+    const replies = await Promise.all([client(exec), reader("multi; select 0; exec"), changing]);
+    expect(replies.slice(0, 2)).toEqual([reply, reply]);
   },
 );
 

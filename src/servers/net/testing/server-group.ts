@@ -8,6 +8,7 @@ import { closeAll, leaderOf, TestCluster } from "../../../cluster/testing/nodes.
 import type { TestNode } from "../../../node/testing/harness.ts";
 import { until } from "../../../platform/testing/wait.ts";
 import { commands } from "../../../state/commands/table.ts";
+import type { ClusterRoot } from "../../../storage/log/cluster-log.ts";
 import { ClusterConnections } from "../../peers/cluster.ts";
 import { MemoryLinks } from "../../peers/testing/memory-links.ts";
 import type { Connection } from "../../redis/connection/connection.ts";
@@ -111,6 +112,8 @@ export class ServerGroup {
   readonly connections: ClusterConnections[] = [];
   /** For each node, what it awaits before it applies another node's entry. */
   readonly entryDelays = names.map(() => async (): Promise<unknown> => null);
+  /** If set, what a leader awaits before it learns that an entry has been committed. */
+  commitDelay: (() => Promise<unknown>) | null = null;
 
   /** The first node is the leader. */
   static async open<Group extends ServerGroup>(this: new () => Group): Promise<Group> {
@@ -124,6 +127,7 @@ export class ServerGroup {
     const { cluster } = this;
     const name = names[number];
     const parts = cluster.slowParts(name, 0, async () => void (await this.entryDelays[number]()));
+    this.delayCommits(parts.root);
     this.nodes[number] = await cluster.open(name, { flushBytes: 1 << 20 }, { cluster: parts });
     const { engine, cluster: view } = this.nodes[number].node;
     const access = new ClusterConnections(this.links.at(name), view!);
@@ -136,6 +140,21 @@ export class ServerGroup {
     });
     this.connections[number] = access;
     access.serve(this.servers[number]);
+  }
+
+  private delayCommits(root: ClusterRoot): void {
+    const openLog = root.openLog.bind(root);
+    root.openLog = async (...all) => {
+      const log = await openLog(...all);
+      const append = log.append.bind(log);
+      let inOrder: Promise<unknown> = Promise.resolve();
+      log.append = (entry, done) =>
+        append(entry, (...outcome) => {
+          if (this.commitDelay === null) done(...outcome);
+          else inOrder = inOrder.then(this.commitDelay).then(() => done(...outcome));
+        });
+      return log;
+    };
   }
 
   connect(number: number): MemoryClient {

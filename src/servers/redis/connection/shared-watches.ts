@@ -8,7 +8,8 @@
  * answered. The client's node sends all keys to a new leader, before the next WATCH or EXEC. A key
  * comes with its state as of some log entry:
  *
- * - A receiver that has not passed this entry follows the key from there on.
+ * - A receiver that has not passed this entry follows the key from there on. If it is the leader,
+ *   its engine delays EXEC until then.
  * - A receiver that is further ahead follows the key from its own position, and asks the sender
  *   about the entries in between. The sender replies once it has applied them.
  *
