@@ -12,10 +12,12 @@ import { checkDurability } from "../platform/testing/durability.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { sized } from "../platform/testing/sized.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
+import { markFlushed } from "../replica/api/data-directory.ts";
 import { attachToNewLog } from "./convert.ts";
 import { convertDirectory, withStoppedNode } from "./open.ts";
 import { forgetFormer } from "./restore/restore.ts";
 import { fresh, openTestNode, provideKek, smallOptions, type TestNode } from "./testing/harness.ts";
+import { boot } from "./testing/poison.ts";
 import { verifyDirectory } from "./verify/directory.ts";
 
 const rareFlushes = { flushIntervalMs: 600_000, flushBytes: 1 << 20 };
@@ -62,7 +64,10 @@ async function killedMember(): Promise<{ disk: MemoryDisk; index: number }> {
   const index = b.node.status().durableIndex;
   await cluster.kill(b);
   await a.node.close();
-  return { disk: cluster.disks.get("b") as MemoryDisk, index };
+  const disk = cluster.disks.get("b") as MemoryDisk;
+  // This stands for the operator's consent.
+  markFlushed(disk, "/data");
+  return { disk, index };
 }
 
 async function requireCountAlone(disk: MemoryDisk, value: number, options = {}): Promise<void> {
@@ -138,18 +143,47 @@ test("detach: a store that lacks acknowledged writes needs consent", async () =>
   await requireCountAlone(disk, 2);
 });
 
+const otherState = { stateDir: "/other-state" };
+
+test("detach: a killed member needs consent without its progress file, too", async () => {
+  const disk = await formerLeader(true);
+  await expect(convert("detach", disk, otherState)).rejects.toThrow("unknown number of entries");
+  provideKek();
+  await convertDirectory("detach", { ...smallOptions, ...otherState }, { disk }, true);
+  await convert("attach", disk, otherState);
+  await convert("detach", disk, otherState);
+});
+
+test("detach: a member that was killed while idle needs consent only after a reboot", async () => {
+  const cluster = new TestCluster();
+  cluster.disks.set("a", boot(new MemoryDisk()));
+  const a = await cluster.open("a", rareFlushes);
+  await count(a, 7);
+  await a.node.checkpoint();
+  await cluster.kill(a);
+  const disk = cluster.disks.get("a") as MemoryDisk;
+  const rebooted = boot(disk.fork({ kind: "kept" }), "second");
+  await expect(convert("detach", rebooted)).rejects.toThrow("DETACH_STORE_BEHIND");
+  await convert("detach", disk);
+  await requireCountAlone(disk, 7);
+});
+
 test("detach: a restore makes the progress of the path's former node irrelevant", async () => {
   const disk = await formerLeader(true);
+  markFlushed(disk, "/data");
   forgetFormer(disk, smallOptions.stateDir, "/data");
   await convert("detach", disk);
   await requireCountAlone(disk, 2);
 });
 
-test("detach: a leader that has stopped cleanly keeps every write", async () => {
-  const disk = await formerLeader(false);
-  await convert("detach", disk);
-  await requireCountAlone(disk, 7);
-});
+test.each([{}, otherState])(
+  "detach: a leader that has stopped cleanly keeps every write, with %j",
+  async (options) => {
+    const disk = await formerLeader(false);
+    await convert("detach", disk, options);
+    await requireCountAlone(disk, 7, options);
+  },
+);
 
 test("detach: a member without its keyring file is neither corrupted nor stuck", async () => {
   const { disk, index } = await killedMember();
@@ -178,6 +212,7 @@ test("detach: a follower needs no keyring file right after a storage key rotatio
   await a.node.close();
   const disk = cluster.disks.get("b") as MemoryDisk;
   disk.unlink(keyringFile);
+  markFlushed(disk, "/data");
   await convert("detach", disk, rebuild);
   await requireCountAlone(disk, 7);
 });

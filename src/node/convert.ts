@@ -18,7 +18,7 @@ import { firstGeneration, newHistoryId } from "../control/document.ts";
 import { readKeyringFile } from "../control/keeper.ts";
 import type { Position } from "../control/positions.ts";
 import { listedErasures } from "../key-management/erasure/backups.ts";
-import { keyringGroup } from "../replica/api/data-directory.ts";
+import { keyringGroup, markFlushed, mayBeUnflushed } from "../replica/api/data-directory.ts";
 import type { NodeSystem } from "../replica/node-context.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ClusterRoot } from "../storage/log/cluster-log.ts";
@@ -147,10 +147,16 @@ function requireStartable({ clockGuard, node, position }: Replica): void {
     throw new StrongroomError("KEY_SKIP_REFUSED", `the store ends at entry ${position.index}`);
 }
 
-/** A member that was killed has its last entries only in the cluster's log. */
-function requireFlushed({ progress }: NodeSystem, { index }: Position): void {
-  if (progress.formerIndex <= index) return;
-  const detail = `it had applied entry ${progress.formerIndex}, but its store ends at ${index}`;
+/**
+ * A member that was killed has its last entries only in the cluster's log, unless its progress file
+ * shows that it was idle. That file is outdated after a reboot, and is not copied with the data.
+ */
+function requireFlushed({ progress, disk, options }: NodeSystem, { index }: Position): void {
+  const { formerIndex, isFormerExact } = progress;
+  const wasIdle = isFormerExact && formerIndex === index;
+  if (formerIndex <= index && (wasIdle || !mayBeUnflushed(disk, options.dataDir))) return;
+  const applied = formerIndex > index ? `entry ${formerIndex}` : "an unknown number of entries";
+  const detail = `it had applied ${applied}, and its store ends at ${index}`;
   throw new StrongroomError("DETACH_STORE_BEHIND", detail);
 }
 
@@ -182,6 +188,7 @@ export async function detach(stopped: StoppedNode, acceptsOlder = false): Promis
     removeLeftovers(stopped.system);
     createSegmentLog(disk, keyringGroup(dataDir).log, place, position.index + 1);
   }
+  markFlushed(disk, dataDir);
   const single = await stopped.withLog();
   if (!single.engine.identity.isRecorded) await recordIdentity(single, true);
   // The flush also replaces the node id of a store that came from another node.

@@ -27,7 +27,13 @@ import { StoreReplacement } from "../cluster/repair/store-repair.ts";
 import { MemberView } from "../cluster/view.ts";
 import type { KeyringFileDocument } from "../control/document.ts";
 import { confirmReplayed } from "../control/reconcile.ts";
-import { folders, type GroupPlace, keyringGroup } from "../replica/api/data-directory.ts";
+import {
+  folders,
+  type GroupPlace,
+  keyringGroup,
+  markFlushed,
+  markUnflushed,
+} from "../replica/api/data-directory.ts";
 import type { LocalPeer } from "../replica/api/peer-network.ts";
 import { diesInOwnWork } from "../replica/crash-reports.ts";
 import type { NodeContext, NodeSystem } from "../replica/node-context.ts";
@@ -86,6 +92,8 @@ export class MemberOpening {
   private readonly received: ReceivedFiles;
   /** True once the node has joined. From then on, only a leader compares itself with the backup. */
   private hasJoined = false;
+  /** The replica that last followed the log, if it reached the end. */
+  private caughtUp: Replica | null = null;
 
   constructor(system: NodeSystem, trust: ClusterTrust, closers: Close[]) {
     const { cluster } = system;
@@ -101,7 +109,16 @@ export class MemberOpening {
     closers.push(() => cluster.root.close());
     closers.push(() => cluster.peers.network?.close());
     closers.push(() => this.release());
+    closers.push(() => this.noteCleanStop());
     this.kept = closers.length;
+  }
+
+  /** Runs after the last flush. An interrupted replay may lack what an earlier process applied. */
+  private noteCleanStop(): void {
+    if (this.caughtUp === null) return;
+    const { store, machine, node } = this.caughtUp;
+    if (store.durable.appliedIndex === machine.appliedIndex)
+      markFlushed(node.disk, node.options.dataDir);
   }
 
   private async release(): Promise<void> {
@@ -280,7 +297,10 @@ export class MemberOpening {
     // Compaction cannot free the space of a linked segment.
     const isDue = (): boolean => replica.space.isShort;
     replica.jobs.whileServing("received-files", { isDue }, () => this.received.remove());
+    this.caughtUp = null;
+    markUnflushed(node.disk, node.options.dataDir);
     await membership.join();
+    this.caughtUp = replica;
     await this.replacement.joined(replica);
     await this.received.remove();
     if (membership.follows) confirmReplayed(node.keeper.document, control, encryption);

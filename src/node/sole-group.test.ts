@@ -77,7 +77,7 @@ class Site extends TestGroups {
 
 function convert(how: "attach" | "detach", { options, deps }: BackupRig, disk: MemoryDisk) {
   const { destination: _, ...offline } = deps;
-  return convertDirectory(how, { ...smallOptions, ...options }, { ...offline, disk });
+  return convertDirectory(how, { ...smallOptions, ...options }, { ...offline, disk }, true);
 }
 
 async function shrunk(survivor: number, removes = true, initialLevel = thisBuild.initialLevel) {

@@ -421,8 +421,8 @@ export const peerErrors = {
   DETACH_STORE_BEHIND: {
     retryable: false,
     what:
-      "the node stopped before it had stored its last writes, which may have been acknowledged, " +
-      "so a single node would lack them",
+      "the node did not stop cleanly, so its store may lack acknowledged writes, which a single " +
+      "node would then lack too",
     kept: "nothing was changed, and the cluster's etcd still has those writes unless it is lost",
     todo:
       "start the node in its cluster, stop it with SIGTERM once it is ready, and repeat the " +

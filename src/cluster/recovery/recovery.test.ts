@@ -95,7 +95,7 @@ test("recovery: the writes of another copy at the same path are no objection", a
   copy(own, "/data", "/data", disk);
   for (const how of ["detach", "attach"] as const) {
     provideKek();
-    await convertDirectory(how, smallOptions, { disk });
+    await convertDirectory(how, smallOptions, { disk }, true);
   }
   removeTree(own, "/data");
   copy(disk, "/data", "/data", own);

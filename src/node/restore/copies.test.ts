@@ -174,7 +174,7 @@ const copies: Record<string, (live: Live) => Promise<MemoryDisk>> = {
   "detached and attached": async ({ rig, cluster }) => {
     const disk = (cluster.disks.get("live") as MemoryDisk).fork({ kind: "kept" });
     for (const how of ["detach", "attach"] as const)
-      await convertDirectory(how, { ...smallOptions, ...rig.options }, { ...rig.deps, disk });
+      await convertDirectory(how, { ...smallOptions, ...rig.options }, { ...rig.deps, disk }, true);
     return disk;
   },
 };

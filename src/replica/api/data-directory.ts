@@ -26,6 +26,8 @@ export const folders = {
   /** The data of a standby, until it is promoted. */
   standby: "standby",
   store: "store",
+  /** A file that exists while a member may have applied entries that its store lacks. */
+  unflushed: "unflushed",
 } as const;
 
 /** All names that this program creates in a data directory. */
@@ -42,6 +44,7 @@ export const knownNames: readonly string[] = [
   folders.snapshot,
   folders.standby,
   folders.store,
+  folders.unflushed,
 ];
 
 /** A group's directories, and its number, which is part of every file and encrypted record. */
@@ -121,10 +124,35 @@ export function markIncoming(disk: Disk, dataDir: string): void {
 
 export const joiningPath = (dataDir: string): string => `${dataDir}/${folders.joining}`;
 
-/** Uses no temporary file, which after a crash would make the new directory look foreign. */
-export function markJoining(disk: Disk, dataDir: string): void {
-  const path = joiningPath(dataDir);
+/** Uses no temporary file, which after a crash would make a new directory look foreign. */
+function createMarker(disk: Disk, path: string): void {
   if (disk.status(path) === null) disk.open(path, { mode: "create" }).close();
+  disk.syncDirectory(dirname(path));
+}
+
+export function markJoining(disk: Disk, dataDir: string): void {
+  createMarker(disk, joiningPath(dataDir));
+}
+
+const unflushedPath = (dataDir: string): string => `${dataDir}/${folders.unflushed}`;
+
+/** True if a member has not stopped cleanly in this directory, or in the one it was copied from. */
+export function mayBeUnflushed(disk: Disk, dataDir: string): boolean {
+  return disk.status(unflushedPath(dataDir)) !== null;
+}
+
+/** A member must start even on a full disk, and then has only its progress file as evidence. */
+export function markUnflushed(disk: Disk, dataDir: string): void {
+  try {
+    createMarker(disk, unflushedPath(dataDir));
+  } catch (error) {
+    if (!isDiskFull(error)) throw error;
+  }
+}
+
+export function markFlushed(disk: Disk, dataDir: string): void {
+  if (!mayBeUnflushed(disk, dataDir)) return;
+  disk.unlink(unflushedPath(dataDir));
   disk.syncDirectory(dataDir);
 }
 

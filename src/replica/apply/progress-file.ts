@@ -76,6 +76,8 @@ export class ProgressFile {
   };
   /** The last entry that an earlier process is known to have applied, even before a reboot. */
   formerIndex = 0;
+  /** True if the earlier process ended in this boot and between entries, so that index is exact. */
+  isFormerExact = false;
   /** Oldest first. */
   private failures: Failure[] = [];
   private place: ProgressPlace | null = null;
@@ -144,6 +146,7 @@ export class ProgressFile {
     const index = bytes.readDoubleLE(at.index);
     const hasFailed = this.failureOf(bytes.readBigUInt64LE(at.session), index) !== undefined;
     this.formerIndex = state === states.idle && !hasFailed ? index : index - 1;
+    this.isFormerExact = isIntact && isSameBoot && state === states.idle;
     // The watchdog has synced the file, and the process has not changed it since.
     if (state === states.stuck) this.addFailure("watchdog");
     else if (state === states.running && isSameBoot) this.addFailure("crash");
