@@ -11,6 +11,7 @@ import { AuditRules, isAuditRule, rulePrefix } from "./audit-rules.ts";
 import { isMissing } from "./missing.ts";
 import { isBlank } from "./selector-rules.ts";
 import {
+  grantsOf,
   isRowOfNodes,
   passwordSettingOf,
   SettingHistory,
@@ -565,7 +566,7 @@ export class UserDirectory {
       const keys = this.accessKeys.filter(({ user }) => revoked.has(user));
       rows.push(...keys.map(({ id }) => this.row(accessKeyRows + id, "")), this.nextGuard);
     }
-    const ended = [...replaced, ...this.endedPasswords(users), ...this.endedRules(users)];
+    const ended = [...replaced, ...this.endedGrants(users), ...this.endedRules(users)];
     return [...rows, ...this.history.replacing(ended)];
   }
 
@@ -584,15 +585,17 @@ export class UserDirectory {
     });
   }
 
-  private endedPasswords(users: ReadonlyMap<string, User | null>): SettingValue[] {
+  private endedGrants(users: ReadonlyMap<string, User | null>): SettingValue[] {
     return [...users].flatMap(([name, user]) => {
-      const next = user?.passwords ?? [];
-      const stored = name === defaultName ? this.storedDefault().passwords : [];
-      const present = [...new Set([...(this.get(name)?.passwords ?? []), ...stored])];
+      const next = grantsOf(user);
+      const former = [this.get(name), name === defaultName ? this.storedDefault() : undefined];
+      const passwords = [...new Set(former.flatMap((one) => one?.passwords ?? []))];
       // A sole password also ends when another is added, because `requirepass` would remove that.
-      const isSole = name === defaultName && present.length === 1 && next.length > 1;
-      const ended = present.filter((digest) => isSole || !next.includes(digest));
-      return ended.map((digest): SettingValue => [passwordSettingOf(name), digest]);
+      const isSole =
+        name === defaultName && passwords.length === 1 && (user?.passwords.length ?? 0) > 1;
+      const ended = former.flatMap(grantsOf).filter((grant) => !next.includes(grant));
+      const grants = new Set([...ended, ...(isSole ? passwords : [])]);
+      return [...grants].map((grant): SettingValue => [passwordSettingOf(name), grant]);
     });
   }
 

@@ -14,13 +14,26 @@
  * @module
  */
 import type { RowChange } from "../keyspace/stored-rows.ts";
-import type { Sha256 } from "./user.ts";
+import type { Sha256, User } from "./user.ts";
 
 /** The names of settings that are not parameters. A user's line is `userSetting(name)`. */
 export const passwordSetting = "requirepass";
 export const userSetting = (name: string): string => `user ${name}`;
 export const passwordSettingOf = (name: string): string =>
   name === "default" ? passwordSetting : `password of ${name}`;
+
+export const anyPassword = "nopass";
+const enabledState = "on";
+
+/** The digests of a user's passwords, or `anyPassword`. */
+export function credentialsOf(user: User | null | undefined): readonly string[] {
+  return user?.nopass ? [anyPassword] : (user?.passwords ?? []);
+}
+
+/** Everything that lets a client log in. Each grant that ends is a replaced password. */
+export function grantsOf(user: User | null | undefined): readonly string[] {
+  return [...(user?.enabled ? [enabledState] : []), ...credentialsOf(user)];
+}
 
 /** Each of these parts of a configuration has its own record, because it may be absent. */
 export type OptionSet = "password" | "users" | "parameters";
@@ -138,7 +151,10 @@ export class SettingHistory {
     const others = [...this.rows].filter(([name]) => isStamp(name) && !names.has(name));
     const excess = others.length + names.size - replacedMax;
     const oldest = others.sort((one, other) => Number(one[1]) - Number(other[1]));
-    const ended = values.filter(([name]) => name === passwordSetting).map(([, digest]) => digest);
+    const ended = values
+      .filter(([name]) => name === passwordSetting)
+      .map(([, grant]) => grant)
+      .filter((grant) => grant !== anyPassword && grant !== enabledState);
     const passwords = [...new Set([...ended, ...this.passwords])].slice(0, passwordsMax);
     return changed([
       ...[...names].map((name) => this.row(name, String(this.period))),
@@ -258,10 +274,13 @@ export class SettingHistory {
     return this.node.isMember ? `${fileRow} ${this.node.id}` : fileRow;
   }
 
+  isNewestFile(text: string): boolean {
+    return this.rows.get(fileRow) === this.hash(text);
+  }
+
   /** True for the group's newest ACL file, and for the one that this node had before. */
   knowsFile(text: string): boolean {
-    const digest = this.hash(text);
-    return [fileRow, this.ownFileRow].some((name) => this.rows.get(name) === digest);
+    return this.isNewestFile(text) || this.rows.get(this.ownFileRow) === this.hash(text);
   }
 
   /** True if a 1.0.0-rc.4 node may have the newest file, and know it only from the group's row. */

@@ -4,13 +4,18 @@
  * @module
  */
 import { defaultName, type UserChange, type UserDirectory } from "../../../state/acl/directory.ts";
-import { passwordSetting, type Start, startOf } from "../../../state/acl/setting-history.ts";
+import {
+  credentialsOf,
+  passwordSetting,
+  type Start,
+  startOf,
+} from "../../../state/acl/setting-history.ts";
 import type { User } from "../../../state/acl/user.ts";
 import type { RowChange } from "../../../state/keyspace/stored-rows.ts";
 import type { ServerContext } from "../context.ts";
 import { normalized } from "./group.ts";
 import { digestName } from "./options.ts";
-import { credentialsOf, lineOptions, withCredentials } from "./startup-lines.ts";
+import { lineOptions, withCredentials } from "./startup-lines.ts";
 import { storedNames } from "./startup-options.ts";
 
 type Server = Pick<ServerContext, "users" | "cluster" | "relays">;

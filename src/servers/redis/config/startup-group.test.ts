@@ -87,6 +87,42 @@ test.each([
   expect(await everywhere((node) => accepted(node, ..."abc"))).toBe(expected);
 });
 
+// All nodes start with the first line. Only one reads the second, and that one gets the third last.
+test.each([
+  ["on >x", "on >y", "on >x >y", "app x,app y"],
+  ["on >x", "on >y", "on >x +get", "app x"],
+  ["on >x", "on nopass", "on >x +get", "app x"],
+  ["on >x", "off >x", "on >x +get", "app x"],
+  ["off >x", "on >x", "off >x +get", ""],
+  ["on >x", "", "on >x", "app x"],
+  ["on >x", "", "on >x +get", "app x"],
+])("group options: the lines %j, %j and %j leave the logins %j", async (...row) => {
+  for (const [version, readers] of ["012", "0", "120"].entries()) {
+    const line = row[version] === "" ? [] : [`app ${row[version]}`];
+    for (const reader of readers) {
+      await startWith(nodes[Number(reader)], { users: [`other on ~${version}`, ...line] });
+      await inStep(nodes);
+    }
+  }
+  expect(await everywhere((node) => accepted(node, "app x", "app y"))).toBe(row[3]);
+});
+
+test("upgrade: an upgraded node applies the edit that an upgrading one cannot judge", async () => {
+  const { users } = nodes[0].node.engine;
+  const lines = ["app on >x", "leaver on >x", "deleted on >x"];
+  for (const name of ["app", "leaver"]) await users.set(name, ["on", ">x"]);
+  await users.update(() => ({
+    rows: [{ name: "acl file", from: "", to: digestOf(fileOf(lines)) }],
+  }));
+  await startWith(nodes[0], { users: lines });
+  for (const number of [1, 0]) {
+    await inStep(nodes);
+    await startWith(nodes[number], { users: ["app on >y", "deleted on >x +get"] });
+  }
+  const logins = ["app x", "app y", "leaver x", "deleted x"];
+  expect(await everywhere((node) => accepted(node, ...logins))).toBe("app y");
+});
+
 /** Starts all nodes with one file, and then loads another one only through the leader. */
 async function loadAtLeader(started: string[], loaded: string[]) {
   for (const node of nodes) await startWith(node, { users: started });

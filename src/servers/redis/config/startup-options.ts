@@ -4,13 +4,13 @@
  * @module
  */
 import { defaultName, type UserDirectory } from "../../../state/acl/directory.ts";
-import { passwordSetting, userSetting } from "../../../state/acl/setting-history.ts";
+import { credentialsOf, passwordSetting, userSetting } from "../../../state/acl/setting-history.ts";
 import type { User } from "../../../state/acl/user.ts";
 import { parseFile } from "../acl-file.ts";
 import type { Engine } from "../engine-api.ts";
 import { defaultOf, groupNames, normalized } from "./group.ts";
 import { shared } from "./parameters.ts";
-import { credentialsOf, lineOptions, withCredentials } from "./startup-lines.ts";
+import { lineOptions, withCredentials } from "./startup-lines.ts";
 
 /** An ACL file, or the `user` lines of a configuration file. */
 export interface UserFile {

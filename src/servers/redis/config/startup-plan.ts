@@ -13,7 +13,12 @@
  */
 import { isAuditRule } from "../../../state/acl/audit-rules.ts";
 import { defaultName } from "../../../state/acl/directory.ts";
-import { type OptionSet, type Start, startOf } from "../../../state/acl/setting-history.ts";
+import {
+  grantsOf,
+  type OptionSet,
+  type Start,
+  startOf,
+} from "../../../state/acl/setting-history.ts";
 import { User } from "../../../state/acl/user.ts";
 import type { Engine } from "../engine-api.ts";
 import { defaultOf, groupNames } from "./group.ts";
@@ -178,11 +183,18 @@ export class StartupPlan {
     const name = userOf(line.name);
     const wanted = User.parse(name, decision.after) as User;
     const known = this.knownOf(line.name, previous);
-    const edited = afterEdit(this.users, wanted, storedUser(this.users, name), previous, known);
+    const stored = storedUser(this.users, name);
+    const edited = afterEdit(this.users, wanted, stored, previous, known);
     const after = edited?.toString() ?? "";
-    return after === decision.before
-      ? { ...decision, verdict: "overruled" }
-      : { ...decision, after };
+    // Only a node that has read the latest line can tell whether a revoked grant was put back. The
+    // edit stays open for that node, unless a second reading could repeat a grant.
+    const own = previous.known.get(line.name) ?? previous.options.get(line.name);
+    const isEdit =
+      own === this.latest.get(line.name) ||
+      after === decision.after ||
+      grantsOf(edited).some((grant) => !grantsOf(stored).includes(grant));
+    const verdict = after === decision.before ? "overruled" : "applies";
+    return { ...decision, after, isEdit, verdict };
   }
 
   /** A user is deleted only if it has had a line. @param options - Those of the present lines. */

@@ -170,6 +170,36 @@ test("ACL file: only edited lines change their users", async () => {
   expect(accepted(node, ...logins, "app z")).toBe("manual x,app z");
 });
 
+test("ACL file: an unread line neither reopens nor enables what a command has closed", async () => {
+  await start({ users: [] });
+  await users.set("leaver", ["on", ">x"]);
+  await users.set("leaver", ["off"]);
+  await users.set("certified", ["on"]);
+  await users.delete(["certified"]);
+  await configSet(node, "requirepass", "a");
+  const lines = [
+    "default on nopass ~* &* +@all",
+    "leaver on >x",
+    "certified on",
+    "guest on nopass",
+  ];
+  await start({ users: lines.map((line) => `${line} -keys`) });
+  expect(accepted(node, "a", "any", "leaver x", "guest x")).toBe("a,guest x");
+  expect(users.get("certified")).toBeUndefined();
+  expect(users.history.listsPassword("nopass")).toBe(false);
+});
+
+test.each([
+  ["off >x", "on", ""],
+  ["on >x", "nopass", "app x"],
+])("ACL file: the edited line %s ends a saved %s", async (line, rule, logins) => {
+  await start({ users: [`app ${line}`] });
+  await users.set("app", [rule]);
+  await save(`app ${users.get("app")}`);
+  await start({ users: [`app ${line} +get`] });
+  expect(accepted(node, "app x", "app any")).toBe(logins);
+});
+
 test("ACL file: a change of acl-pubsub-default is no edit of the lines", async () => {
   await start({ users: ["leaver on >x"] });
   await users.delete(["leaver"]);

@@ -229,6 +229,10 @@ export class StartupSettings {
       ...(set === "password" && { known: this.revokedOptions(decisions[0]) }),
     };
     const latest = new Map(history.latestOptions(set));
+    // After an upgrade or a restore, the lines of the newest file have been read but not recorded.
+    const text = set === "users" ? this.options.file?.text : undefined;
+    if (latest.size === 0 && text !== undefined && (text === newest || history.isNewestFile(text)))
+      for (const [name, option] of options) latest.set(name, option);
     for (const [name, former] of previous ? [...previous.options, ...previous.known] : [])
       if (latest.get(name) === former && options.get(name) !== former) latest.delete(name);
     for (const { name, option } of decisions.filter(({ isEdit }) => isEdit)) {
@@ -299,15 +303,15 @@ export class StartupSettings {
     return !isStored && !this.hasForeignPassword && !this.users.history.listsPassword(password);
   }
 
-  /** True for a file that is new to the group, unless it has edits that came too late. */
+  /** True for a file that is new to the group, unless another node may find an edit in it. */
   private isNewest(text: string, isApplied: boolean): boolean {
     const { history } = this.users;
     if (this.node.isJoining || history.knowsFile(text)) return false;
     if (!isApplied && history.needsNewestFile) return false;
-    const previous = history.previousStart("users");
-    const isLate = ({ set, name, option, verdict }: Decision): boolean =>
-      set === "users" && verdict === "overruled" && option !== previous?.options.get(name);
-    return previous === null || !this.decisions.some(isLate);
+    const latest = history.latestOptions("users");
+    const isOpen = ({ set, name, option, verdict, isEdit }: Decision): boolean =>
+      set === "users" && verdict !== "agrees" && !isEdit && option !== latest.get(name);
+    return history.previousStart("users") === null || !this.decisions.some(isOpen);
   }
 
   /** True while it is another node's turn to store its parameters. */
