@@ -36,6 +36,12 @@ import type { UserBarrier } from "./user-barrier.ts";
 /** Maximum number of keys in one call to `Engine.prefetch`. */
 export const pipelinePrefetchMax = cachePrefetchKeysMax;
 
+/** How a client has logged in. Both fields are absent if that is unknown. */
+export interface LoginMethod {
+  readonly passwordDigest?: string | null;
+  readonly usesCertificate?: boolean;
+}
+
 /** A connection (or the library), as seen by the engine. */
 export interface Client {
   /** Receives this client's replies, and discards them once the client is closed. */
@@ -48,7 +54,7 @@ export interface Client {
    */
   readonly hasDeferredReads: boolean;
   /** With `noTouch`, the client's reads do not count as key accesses, except for TOUCH. */
-  readonly session?: { readonly noTouch: boolean };
+  readonly session?: { readonly noTouch: boolean } & LoginMethod;
   /** Present if the client can outlast a leader. */
   readonly sentScripts?: SentScripts | null;
   /**

@@ -39,6 +39,9 @@ export interface RelayedSession {
   readonly user: string;
   /** See `UserDirectory.generationOf`. */
   readonly generation: string;
+  /** As in `Session`, for searches across groups. 1.0.0-rc.4 omits both. */
+  readonly passwordDigest?: string | null;
+  readonly usesCertificate?: boolean;
   /** Addresses of the connection between the client and its node. */
   readonly address: string;
   readonly localAddress: string;

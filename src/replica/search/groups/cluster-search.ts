@@ -20,7 +20,13 @@ import {
 } from "../../../state/search/api.ts";
 import type { ClusterGroups } from "../../../storage/log/cluster-groups.ts";
 import type { DiskWait } from "../../api/disk-wait.ts";
-import type { Client, QueuedCommand, ReplicaEngine, WriteOutcome } from "../../api/engine-api.ts";
+import type {
+  Client,
+  LoginMethod,
+  QueuedCommand,
+  ReplicaEngine,
+  WriteOutcome,
+} from "../../api/engine-api.ts";
 import type { LocalIndex } from "../local-index.ts";
 import { Coordinator, type CoordinatorDeps } from "./coordinator.ts";
 import { LocalGroup, type LocalGroupDeps } from "./local-group.ts";
@@ -55,8 +61,9 @@ export class ClusterSearch implements SearchGroups {
   private readonly engine: () => ReplicaEngine;
   private readonly coordinator: Coordinator | null;
   private readonly outcomes = new WeakMap<DiskWait, Outcome>();
-  /** The user of the running read, and the outcome that it has been given. */
+  /** The user and the login of the running read, and the outcome that it has been given. */
   private userName: string | null = null;
+  private login: LoginMethod | undefined;
   private current: Outcome | null = null;
 
   constructor(
@@ -100,11 +107,16 @@ export class ClusterSearch implements SearchGroups {
   }
 
   /** Describes a client's user to the leaders of the groups. */
-  private askerOf(userName: string | null): Pick<GroupCommand, "userName" | "credentials"> {
+  private askerOf(
+    userName: string | null,
+    login: LoginMethod | undefined,
+  ): Pick<GroupCommand, "userName" | "credentials"> {
     const user = userName === null ? undefined : this.engine().users.get(userName);
     if (user === undefined) return { userName };
     const { enabled, nopass, passwords } = user;
-    return { userName, credentials: { enabled, nopass, passwords } };
+    const { passwordDigest = null, usesCertificate = false } = login ?? {};
+    const credentials = { enabled, nopass, passwords, passwordDigest, usesCertificate };
+    return { userName, credentials };
   }
 
   /** Removes and returns the outcome that belongs to the client's current command. */
@@ -117,6 +129,7 @@ export class ClusterSearch implements SearchGroups {
 
   beginRead(client: Client | null, wait: DiskWait | undefined): void {
     this.userName = client?.userName ?? null;
+    this.login = client?.session;
     this.current = this.take(wait);
   }
 
@@ -128,13 +141,14 @@ export class ClusterSearch implements SearchGroups {
 
   /** Ends an attempt of a read. @returns true if it waits for parts from the groups. */
   postpones(error: unknown, wait: DiskWait | undefined): boolean {
-    const { coordinator, userName } = this;
+    const { coordinator, userName, login } = this;
     const earlier = this.current?.rounds ?? [];
     this.current = null;
     if (!(error instanceof PartsNeeded) || wait === undefined || coordinator === null) return false;
     const parts = earlier.flatMap((round) => round.parts);
     const usedBytes = parts.reduce((sum, { length }) => sum + length, 0);
-    const gathered = coordinator.gather({ ...error.request, ...this.askerOf(userName) }, usedBytes);
+    const request = { ...error.request, ...this.askerOf(userName, login) };
+    const gathered = coordinator.gather(request, usedBytes);
     this.park(
       wait,
       gathered.then((round) => [...earlier, round]),
@@ -185,7 +199,7 @@ export class ClusterSearch implements SearchGroups {
       command: spec.name,
       args: words,
       db,
-      ...this.askerOf(client.userName ?? null),
+      ...this.askerOf(client.userName ?? null, client.session),
     };
     const request = { ...command, index: null, dialect: 0, detail: null };
     const isDeleting = deletesDocuments(spec, args);

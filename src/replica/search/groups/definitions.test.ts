@@ -145,23 +145,36 @@ test("groups: every group applies its own rules for the user", async () => {
   await expectRefused([`FT.CURSOR READ i ${id}`]);
 });
 
+// The rules of the user in the client's group and in the other one, and the client's login.
 test.each([
-  ["replaced its password", ["on", ">old"], ["on", ">new"], false],
-  ["removed one of its passwords", ["on", ">old", ">new"], ["on", ">new"], false],
-  ["disabled it", ["on", ">old"], ["off", ">old"], false],
-  ["begun to require a password", ["on", "nopass"], ["on", ">new"], false],
-  ["added a password", ["on", ">old"], ["on", ">old", ">new"], true],
-  ["no password for it either", ["on"], ["on"], true],
-  ["disabled it too, which keeps its connections", ["off", ">old"], ["off", ">old"], true],
-])("groups: a revoked login has no access: another group has %s", async (_, here, there, may) => {
+  ["on >old", "on >new", "old", false],
+  ["on >old >new", "on >new", "old", false],
+  ["on >old >new", "on >old", "new", false],
+  ["on >old", "off >old", "old", false],
+  ["on nopass", "on >new", "new", false],
+  ["on", "on >new", "old", false],
+  ["on >own", "on >new", "old", false],
+  ["on", "off", "certificate", false],
+  ["on >old >new", "on >old", "old", true],
+  ["on >old >new", "on >new", "new", true],
+  ["on >new", "on >old", "old", true],
+  ["on >new >newer", "on >new", "old", true],
+  ["on", "on", "old", true],
+  ["on >old", "on >new", "certificate", true],
+  ["off >old", "off >old", "old", true],
+])("groups: with %s here and %s there, the login %s may search: %s", async (...row) => {
+  const [here, there, login, may] = row;
   const cluster = await SearchCluster.open();
   const [near, far] = cluster.nodes.map(({ node }) => node.engine.users);
   await fill(cluster);
   await cluster.at(0).setUp(create);
-  await near.set("ann", [...here, "+@all", "~*", "&*"]);
-  await far.set("ann", [...there, "+@all", "~*", "&*"]);
+  await near.set("ann", `${here} +@all ~* &*`.split(" "));
+  await far.set("ann", `${there} +@all ~* &*`.split(" "));
+  const client = cluster.at(0, "ann");
+  const passwordDigest = near.host.sha256(Buffer.from(login)).toString("hex");
+  client.login = login === "certificate" ? { usesCertificate: true } : { passwordDigest };
   for (const line of ["FT.SEARCH i *", "FT.AGGREGATE i * LOAD *", "FT.DROPINDEX i DD"]) {
-    const reply = String(await cluster.at(0, "ann").send(line));
+    const reply = String(await client.send(line));
     expect(reply, line).toMatch(may ? /^[^-]/ : /^-NOPERM.*sync-users/);
   }
   if (!may) expect(await cluster.at(1).keys("i", "*")).toHaveLength(20);

@@ -9,6 +9,7 @@
  */
 import { StrongroomError } from "../../../base/errors.ts";
 import { refusalOf } from "../../../state/acl/refusal.ts";
+import type { User } from "../../../state/acl/user.ts";
 import { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
 import { runPart, searchCommandNamed } from "../../../state/commands/search/define.ts";
@@ -156,7 +157,7 @@ export class LocalGroup {
       throw new CommandError(
         `NOPERM User ${userName} does not exist in every group of the cluster`,
       );
-    if (credentials !== undefined && !acceptsAll(user, credentials))
+    if (credentials !== undefined && !accepts(user, credentials))
       throw new CommandError(
         `NOPERM User ${userName} has credentials that are not valid in every group of the ` +
           "cluster; change the user in all groups, or run `strongroom cluster sync-users`",
@@ -168,13 +169,19 @@ export class LocalGroup {
 }
 
 /**
- * True if every login that the asking group accepts is also valid here. A connection does not
- * remember its password, so it may have used any that this group has revoked.
+ * True if the client's login is valid here. As in Redis, a connection outlives its password, so one
+ * that both groups have revoked counts too, provided that the two users still belong together.
  */
-function acceptsAll(here: Credentials, asking: Credentials): boolean {
-  if (asking.enabled && !here.enabled) return false;
-  if (here.nopass) return true;
-  return !asking.nopass && asking.passwords.every((one) => here.passwords.includes(one));
+function accepts(here: User, asking: Credentials): boolean {
+  const { enabled, nopass, passwords, passwordDigest, usesCertificate } = asking;
+  if (enabled && !here.enabled) return false;
+  if (here.nopass || usesCertificate) return true;
+  // The client could otherwise guess passwords without a single failed login.
+  if (nopass) return false;
+  const isValid = (digest: string): boolean => here.passwords.includes(digest);
+  const used = passwordDigest ?? "";
+  if (isValid(used) || passwords.includes(used)) return isValid(used);
+  return passwords.some(isValid) || passwords.length + here.passwords.length === 0;
 }
 
 function specOf({ command }: GroupCommand): CommandSpec {

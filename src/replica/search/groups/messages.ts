@@ -4,9 +4,10 @@
  */
 import type { User } from "../../../state/acl/user.ts";
 import type { PartsRequest } from "../../../state/search/api.ts";
+import type { LoginMethod } from "../../api/engine-api.ts";
 
-/** The ways in which a client can log in as a user. */
-export type Credentials = Pick<User, "enabled" | "nopass" | "passwords">;
+/** The ways in which a client can log in as a user, and the one that it has used. */
+export type Credentials = Pick<User, "enabled" | "nopass" | "passwords"> & LoginMethod;
 
 /** A client's command. Each leader looks the user up, and applies its own rules for that user. */
 export interface GroupCommand extends PartsRequest {

@@ -12,6 +12,7 @@ import { type CommandSpec, isWrite } from "../../../state/commands/command.ts";
 import { commandNamed, withoutContainer } from "../../../state/commands/table.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import { DiskWait } from "../../api/disk-wait.ts";
+import type { LoginMethod } from "../../api/engine-api.ts";
 
 export type Word = string | number | Buffer;
 /** A RESP2 reply. Strings have one character per byte, and an error starts with "-". */
@@ -42,6 +43,7 @@ export const float32 = (...numbers: number[]): Buffer =>
 
 export class SearchClient {
   node: TestNode;
+  login: LoginMethod = {};
   private readonly user: string | null;
   private readonly db: number;
 
@@ -60,7 +62,12 @@ export class SearchClient {
     return new Promise((resolve, reject) => {
       const completed = (): void => resolve();
       const state = { reply, userName: user ?? "default", closed: false, hasDeferredReads: true };
-      const client = { ...state, completed, readReady() {} };
+      const client = {
+        ...state,
+        session: { ...this.login, noTouch: false },
+        completed,
+        readReady() {},
+      };
       const attempt = (): void => {
         try {
           if (isWrite(spec)) engine.write(client, spec, db, args, user, wait);

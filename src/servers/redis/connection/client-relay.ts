@@ -262,9 +262,10 @@ export class ClientRelay implements RelayEvents {
       caching: tracking.caching,
     };
     const client = { origin: originOf(this.server, this.client), address, localAddress, name };
-    const { noTouch } = session;
+    const { noTouch, passwordDigest, usesCertificate } = session;
     const generation = this.server.users.generationOf(user.name);
-    return { ...client, user: user.name, generation, db, protocol, noTouch, tracking: tracked };
+    const login = { user: user.name, generation, passwordDigest, usesCertificate };
+    return { ...client, ...login, db, protocol, noTouch, tracking: tracked };
   }
 
   /** Tells the leader about session changes made by local commands such as SELECT. */
@@ -274,8 +275,9 @@ export class ClientRelay implements RelayEvents {
     const known = this.known as RelayedSession;
     const isSame = db === known.db && protocol === known.protocol && name === known.name;
     const isTracked = tracking !== null || known.tracking !== null;
-    if (isSame && session.user.name === known.user && noTouch === known.noTouch && !isTracked)
-      return;
+    const isSameLogin =
+      session.user.name === known.user && session.passwordDigest === known.passwordDigest;
+    if (isSame && isSameLogin && noTouch === known.noTouch && !isTracked) return;
     const { present } = this;
     if (isTracked && JSON.stringify(present) === JSON.stringify(known)) return;
     this.flush();

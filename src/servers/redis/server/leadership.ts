@@ -119,13 +119,16 @@ export function addRelayed(
 export function applySession(
   { users, host, tracking: table }: SessionServer,
   connection: Connection,
-  { name, db, protocol, user, generation, tracking, noTouch }: RelayedSession,
+  relayed: RelayedSession,
 ): void {
+  const { name, db, protocol, user, generation, tracking, noTouch } = relayed;
+  const { passwordDigest = null, usesCertificate = false } = relayed;
   // This node may already know that the user was deleted, in which case nothing is allowed.
   const found = users.generationOf(user) === generation ? users.get(user) : undefined;
   if (found === undefined) host.later(0, () => connection.revoke());
   const known = found ?? User.deleted(user);
   Object.assign(connection.session, { name, db, noTouch, user: known, authenticated: true });
+  Object.assign(connection.session, { passwordDigest, usesCertificate });
   connection.protocol = protocol;
   // The client's own node redirects the messages.
   if (tracking !== null) table.enable(connection, { ...tracking, redirect: 0, isBroken: false });
