@@ -130,6 +130,7 @@ export function configureKeks(replica: Replica, specs: readonly string[]): Promi
     if (specs.length === 0 && control.bootstrapped) throw new StrongroomError("KEK_NOT_CONFIGURED");
     checkLockable({ ...replica.node.options, keks: specs });
     await kekSet.configure(specs);
+    await kekSet.rereadFiles((id) => control.keys.values().some((row) => isWrappedBy(row, id)));
     for (const { error } of kekSet.broken) alarm("kek-broken", error);
     reportMismatch(replica);
   });

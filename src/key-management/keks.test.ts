@@ -9,6 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test, vi } from "vitest";
 import { StrongroomError } from "../base/errors.ts";
+import { inStep, TestCluster } from "../cluster/testing/nodes.ts";
 import type { NodeDeps } from "../node/open.ts";
 import { fresh, openTestNode, type TestNode } from "../node/testing/harness.ts";
 import { systemClock } from "../platform/process/clock.ts";
@@ -192,7 +193,7 @@ test("key file: the node notices its loss, and the data is saved before a restar
   const { kekId } = await keys.addKek(fresh(), `file:${other}`);
   // The lost KEK does not count as a remaining one.
   await expect(keys.removeKek(fresh(), kekId)).rejects.toThrow(code("KEY_LAST_WRAP"));
-  expect(health().map(([healthy]) => healthy)).toEqual([false, true]);
+  expect(health().map(([healthy]) => healthy)).toEqual([false, true, true]);
   await node.node.close();
   const next = await openTestNode(disk, { keks: [`file:${other}`] });
   expect(await next.run("get", "k")).toBe("$1\r\nv\r\n");
@@ -263,4 +264,32 @@ test("confidentiality: a node advises adding a new KEK, but not a removed one", 
     expect(lines.join("\n").match(/--add \S+/g)).toEqual(["--add test:c"]);
   }
   await node.close();
+});
+
+test("key file: after a reload, every node uses the key that has replaced a lost one", {
+  tags: "real-time",
+}, async () => {
+  const path = join(directory, "replaced");
+  const write = (byte: number) => writeFileSync(path, Buffer.alloc(32, byte), { mode: 0o600 });
+  write(1);
+  const keks = [`file:${path}`];
+  const cluster = new TestCluster();
+  const nodes = [await cluster.open("a", { keks }), await cluster.open("b", { keks })];
+  await inStep(nodes);
+  const [leader, follower] = nodes.map(({ node }) => node.keys);
+  const idsOf = (keys: typeof leader) => keys.keyring().keks.map(({ id }) => id);
+  const reload = () => Promise.all([leader, follower].map((keys) => keys.configureKeks(keks)));
+  const [lost] = idsOf(leader);
+  await reload();
+  expect(idsOf(follower)).toEqual([lost]);
+  write(2);
+  await reload();
+  const { kekId } = await leader.addKek(fresh(), keks[0]);
+  // Only this process still has the lost KEK, which the backup may need.
+  await reload();
+  expect(idsOf(follower)).toEqual([lost, kekId]);
+  await leader.removeKek(fresh(), lost);
+  await reload();
+  expect(idsOf(follower)).toEqual([kekId]);
+  await leader.rotate(fresh(), "storage", 0);
 });

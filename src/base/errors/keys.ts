@@ -178,8 +178,8 @@ export const keyErrors = {
     what: "the KEK file no longer contains the key that the node is using",
     kept: "the node is still serving, and its data keys are still in memory",
     todo:
-      "before the node stops, restore the original key file, or add the new key: `strongroom " +
-      "keys rewrap --add file:PATH`",
+      "before the node stops, restore the original key file, or add the new key: send SIGHUP to " +
+      "every node, and run `strongroom keys rewrap --add file:PATH`",
   },
   KEK_REVOKED: {
     retryable: false,

@@ -81,6 +81,29 @@ export class KekSet {
     for (const { id } of [...this.keks]) if (!named.has(this.specs.get(id) ?? "")) this.remove(id);
   }
 
+  /**
+   * Opens the keys that have replaced others in their files, as the next startup would. A replaced
+   * key stays open while it is in use, because this process may have its only copy.
+   */
+  async rereadFiles(isInUse: (kekId: string) => boolean): Promise<void> {
+    for (const spec of [...this.named].filter((one) => splitSpec(one).scheme === "file")) {
+      // The health checks report a file that cannot be read.
+      const kek = await this.openKek(spec).catch((error) => {
+        if (!isStrongroomError(error)) throw error;
+      });
+      if (kek === undefined) continue;
+      if (this.specs.get(kek.id) !== spec && this.of(kek.id) === null) {
+        this.specs.set(kek.id, spec);
+        this.put(kek);
+      } else kek.close();
+      for (const [id, source] of this.specs) {
+        if (source !== spec || id === kek.id || isInUse(id)) continue;
+        this.remove(id);
+        this.specs.delete(id);
+      }
+    }
+  }
+
   private async openAll(specs: readonly string[], named: ReadonlySet<string>) {
     const opened: { readonly spec: string; readonly kek: KekProvider }[] = [];
     const broken: BrokenKek[] = [];
