@@ -8,6 +8,7 @@ import { descriptorsLeast, shareDescriptors } from "../base/descriptors.ts";
 import { StrongroomError } from "../base/errors.ts";
 import type { Logger } from "../cli/serve/logger.ts";
 import { loggableFields } from "../cli/serve/logger.ts";
+import { followRenewals } from "../cli/serve/renewals.ts";
 import type { ListenHooks, Listening } from "../cli/serve/serve.ts";
 import { certificatePaths, clientPortCertificates } from "../cli/settings/certificates.ts";
 import { hasPassword, type Settings } from "../cli/settings/resolve.ts";
@@ -66,6 +67,7 @@ function redisSettings(
     "tls-ciphersuites": settings["tls-ciphersuites"],
     "tls-session-caching": settings["tls-session-caching"],
     "tls-session-cache-timeout": settings["tls-session-cache-timeout"],
+    "tls-auto-reload-interval": settings["tls-auto-reload-interval"],
     hasKeyPassphrase: settings["tls-key-file-pass"] !== undefined,
     dir: dataDir,
     // In Redis, 0 leaves the mode to the umask.
@@ -183,6 +185,7 @@ export async function listen(
     cluster.serve(listening.redis);
     reportLeader(cluster.view, logger);
   }
+  const stopRenewals = followRenewals(common.certificates, settings, logger);
   return {
     port: settings.port === 0 ? 0 : listening.port,
     redis: listening.redis,
@@ -195,6 +198,7 @@ export async function listen(
     reread: (next) => stored.reread(next),
     prepareTls: (next) => prepareTls(common, next, logger),
     close: async () => {
+      stopRenewals();
       // Leadership is handed over before connections are closed, so the followers' clients stay
       // connected.
       await node.cluster?.stepAside().catch(() => {});

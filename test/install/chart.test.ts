@@ -5,8 +5,10 @@
 // @module-tag minio
 // @module-tag openssl
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { connect } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { AwsKmsServer } from "../../src/crypto/kek/aws/testing/server.ts";
 import { AzureKeyServer, principal } from "../../src/crypto/kek/azure/testing/server.ts";
@@ -153,6 +155,52 @@ test("chart: the password follows an edit and a rollback, and a restore asks", a
   expect(await deploy("two", ",preferSettings=startup")).toBe("two");
 });
 
+test("chart: a KEK is replaced through a second Secret, and a certificate renews", async () => {
+  const top = temporaryFolder();
+  const port = await freePort();
+  const [first, renewed] = [1, 2].map(() => makeCertificate(temporaryFolder()));
+  const keks = { old: { kek: randomBytes(32) }, next: { kek: randomBytes(32) } };
+  const podWith = (values: string, cert = first.cert, key = first.key) => {
+    const tls = { "tls.crt": cert, "tls.key": key };
+    const secrets = { ...keks, tls, "db-strongroom": { password: "one" } };
+    const pod = preparePod(render("--set", `tls.existingSecret=tls,${values}`), secrets, top);
+    expect(pod.STRONGROOM_TLS_AUTO_RELOAD_INTERVAL).toBe("10");
+    const ports = { STRONGROOM_TLS_PORT: String(port), STRONGROOM_ADMIN_PORT: "0" };
+    const local = { STRONGROOM_BIND: "127.0.0.1", STRONGROOM_HEALTH_PORT: "0" };
+    return { ...pod, ...ports, ...local, STRONGROOM_TLS_AUTO_RELOAD_INTERVAL: "1" };
+  };
+  const deploy = async (values: string) => {
+    const node = startProgram(["serve"], { environment: podWith(values) });
+    await until(() => node.output.includes("is ready") || !node.alive);
+    expect(node.output).toContain("is ready");
+    return node;
+  };
+  await (await deploy("kek.existingSecret=old")).stop();
+  const both = "kek.existingSecret=old,kek.otherSecrets={next}";
+  const during = await deploy(both);
+  const [old] =
+    /local:\w+/.exec((await runProgram(["keys", "status"], podWith(both))).output) ?? [];
+  const by = ["--by", `file:${top}/etc/strongroom/keks/next/kek`, "--yes"];
+  const rewrap = await runProgram(["keys", "rewrap", "--replace", `${old}`, ...by], podWith(both));
+  expect(rewrap.status, rewrap.output).toBe(0);
+  await during.stop();
+  // A Secret that is named twice is mounted once.
+  const last = "kek.existingSecret=next,kek.otherSecrets={next}";
+  const node = await deploy(last);
+  const connectWith = async ({ cert }: TestCertificate) => {
+    const socket = connect({ port, host: "127.0.0.1", ca: cert });
+    await once(socket, "secureConnect").finally(() => socket.destroy());
+  };
+  podWith(last, renewed.cert);
+  await until(() => node.output.includes("the new TLS files were rejected"));
+  await connectWith(first);
+  expect(node.output).not.toContain("TLS files were reloaded");
+  podWith(last, renewed.cert, renewed.key);
+  await until(() => node.output.includes("TLS files were reloaded"));
+  await connectWith(renewed);
+  await node.stop();
+});
+
 const cluster = ["--set", "kek.existingSecret=kek,cluster.enabled=true"];
 
 test("chart: rendering is repeatable, and only the hook may create Secrets", () => {
@@ -278,6 +326,6 @@ test("chart: a KEK that the node would refuse fails before the installation", ()
 });
 
 test("chart: `--reuse-values` works with the values of 1.0.0-rc.1, which lack newer keys", () => {
-  const { etcd } = podsOf(render(...cluster, "--set", "etcd.survivor=null"));
+  const { etcd } = podsOf(render(...cluster, "--set", "etcd.survivor=null,kek.otherSecrets=null"));
   expect(etcd).toEqual(podsOf(render(...cluster)).etcd);
 });

@@ -17,9 +17,13 @@ imagePullSecrets: []
 # The key-encryption keys. At least one is needed, and any of them opens the data. The chart never
 # creates or deletes one.
 kek:
-  # A Secret whose entry `key` has 32 random bytes.
+  # A Secret whose entry `key` has 32 random bytes. Never overwrite it: to change the KEK, follow
+  # docs/install.md.
   existingSecret: ""
   key: kek
+  # Further Secrets of that form, such as a spare KEK or the next one. Each is mounted as
+  # /etc/strongroom/keks/SECRET/kek.
+  otherSecrets: []
   # Key services, in the form of --kek, such as aws:ARN. See `serviceAccount` and `envFrom`.
   services: []
 
@@ -29,7 +33,8 @@ auth:
   key: password
 
 tls:
-  # A Secret with tls.crt and tls.key, as cert-manager writes it. Clients then need TLS.
+  # A Secret with tls.crt and tls.key, as cert-manager writes it. Clients then need TLS. The nodes
+  # pick up a renewal by themselves.
   existingSecret: ""
   # Clients need a certificate from the authority in its entry ca.crt.
   verifyClients: false

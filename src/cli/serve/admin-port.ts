@@ -41,6 +41,7 @@ import { certificatePaths } from "../settings/certificates.ts";
 import type { Settings } from "../settings/resolve.ts";
 import type { Logger } from "./logger.ts";
 import type { StartProgress } from "./progress.ts";
+import { followRenewals } from "./renewals.ts";
 import { RunFileWriter } from "./run-file-writer.ts";
 
 const adminPortDefault = 6381;
@@ -205,6 +206,7 @@ export async function openAdminPort(
     await server.close();
     throw error;
   }
+  const stopRenewals = followRenewals(tls, settings, logger);
   return {
     url: server.url,
     attach: (node) =>
@@ -218,6 +220,7 @@ export async function openAdminPort(
       return tls.prepareReload({ ...given, ca: tls.paths.ca && (given.ca ?? tls.paths.ca) });
     },
     close: async () => {
+      stopRenewals();
       removeRunFile(disk, folder);
       await health?.close();
       await server.close();

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
+import { createPrivateKey, hash, type KeyObject, X509Certificate } from "node:crypto";
 import { resolve } from "node:path";
 import { createSecureContext } from "node:tls";
 import { StrongroomError } from "../../base/errors.ts";
@@ -98,6 +98,9 @@ function trustIn(authorities: readonly X509Certificate[]): TrustCheck {
   };
 }
 
+const digestOf = ({ cert, ca }: Pick<ServerTls, "cert" | "ca">): string =>
+  [cert, ca ?? ""].map((pem) => hash("sha256", pem)).join();
+
 export class PortCertificates {
   /** The files in use. */
   paths: CertificatePaths;
@@ -112,6 +115,8 @@ export class PortCertificates {
   private authorities: readonly X509Certificate[] = [];
   /** The absolute paths that CONFIG SET has left behind, which a configuration may still have. */
   private readonly replaced = { cert: new Set(), key: new Set(), ca: new Set() };
+  /** Of the certificate and the authorities in use. A new key needs a new certificate. */
+  private digest = "";
   #passphrase: string | undefined;
 
   constructor({ passphrase, ...paths }: ConfiguredFiles, options: Options = {}) {
@@ -187,6 +192,21 @@ export class PortCertificates {
     };
   }
 
+  /**
+   * Switches to the files at the current paths if their contents have changed.
+   * @returns whether they had.
+   * @throws SERVER_TLS_INVALID, VOLUME_STALLED. The old files then stay in use.
+   */
+  async reloadIfChanged(): Promise<boolean> {
+    const { paths } = this;
+    const read = async () =>
+      digestOf({ cert: await this.read(paths.cert), ...(await this.readAuthorities(paths)) });
+    // `prepare` reports a file that cannot be read.
+    if ((await read().catch(() => null)) === this.digest) return false;
+    (await this.prepare(() => this.paths))();
+    return true;
+  }
+
   /** @param choose - Is called again if other files take effect while these are being read. */
   private async prepare(
     choose: () => ConfiguredFiles,
@@ -216,6 +236,7 @@ export class PortCertificates {
         this.paths = paths;
         this.#passphrase = passphrase;
         this.certificate = certificate;
+        this.digest = digestOf(tls);
         for (const commit of commits) commit();
         for (const name of ports.values()) usedCertificates.noteListener(name, tls);
         this.trust(authorities);

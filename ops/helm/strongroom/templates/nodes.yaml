@@ -1,6 +1,7 @@
 {{- $name := include "strongroom.name" . }}
 {{- $count := int (.Values.cluster.groups | default 1) }}
-{{- if not (or .Values.kek.existingSecret .Values.kek.services) }}
+{{- $otherKeks := without (.Values.kek.otherSecrets | default list) .Values.kek.existingSecret | uniq }}
+{{- if not (or .Values.kek.existingSecret $otherKeks .Values.kek.services) }}
 {{- fail "Strongroom needs a key-encryption key; nothing was installed. Create one with: (set -C; umask 077; head -c 32 /dev/urandom >kek); kubectl create secret generic strongroom-kek --from-file=kek. Keep a copy of the file, and pass --set kek.existingSecret=strongroom-kek" }}
 {{- end }}
 {{- if and .Values.backup.destination .Values.backup.existingClaim }}
@@ -110,13 +111,18 @@ spec:
             - name: STRONGROOM_REQUIREPASS
               valueFrom:
                 secretKeyRef: { name: {{ include "strongroom.passwordSecret" . }}, key: {{ include "strongroom.passwordKey" . | quote }} }
-            {{- $file := ternary (list "file:/etc/strongroom/kek/kek") list (ne .Values.kek.existingSecret "") }}
-            - { name: STRONGROOM_KEK, value: {{ concat $file .Values.kek.services | join "," | quote }} }
+            {{- $files := ternary (list "file:/etc/strongroom/kek/kek") list (ne .Values.kek.existingSecret "") }}
+            {{- range $otherKeks }}{{ $files = append $files (printf "file:/etc/strongroom/keks/%s/kek" .) }}{{ end }}
+            - { name: STRONGROOM_KEK, value: {{ concat $files .Values.kek.services | join "," | quote }} }
             {{- if .Values.tls.existingSecret }}
             - { name: STRONGROOM_PORT, value: "0" }
             - { name: STRONGROOM_TLS_PORT, value: "6380" }
             - { name: STRONGROOM_TLS_CERT, value: /etc/strongroom/tls/tls.crt }
             - { name: STRONGROOM_TLS_KEY, value: /etc/strongroom/tls/tls.key }
+            {{- end }}
+            {{- $reloads := "STRONGROOM_TLS_AUTO_RELOAD_INTERVAL" }}
+            {{- if and (or .Values.tls.existingSecret .Values.console.tlsSecret) (not (contains $reloads (toJson .Values.env))) }}
+            - { name: {{ $reloads }}, value: "10" }
             {{- end }}
             {{- if .Values.sqs.enabled }}
             - { name: STRONGROOM_SQS_{{ if .Values.tls.existingSecret }}TLS_{{ end }}PORT, value: "9324" }
@@ -224,6 +230,9 @@ spec:
             - { name: {{ $volume }}, mountPath: /etc/strongroom/{{ $volume }}, readOnly: true }
             {{- end }}
             {{- end }}
+            {{- range $n, $secret := $otherKeks }}
+            - { name: other-kek-{{ $n }}, mountPath: /etc/strongroom/keks/{{ $secret }}, readOnly: true }
+            {{- end }}
             {{- if .Values.backup.existingClaim }}
             - { name: backup, mountPath: /var/backups/strongroom }
             {{- end }}
@@ -246,6 +255,13 @@ spec:
             items: [{ key: {{ $.Values.kek.key | quote }}, path: kek }]
             {{- end }}
         {{- end }}
+        {{- end }}
+        {{- range $n, $secret := $otherKeks }}
+        - name: other-kek-{{ $n }}
+          secret:
+            secretName: {{ quote $secret }}
+            defaultMode: 256
+            items: [{ key: {{ $.Values.kek.key | quote }}, path: kek }]
         {{- end }}
         {{- with .Values.backup.existingClaim }}
         - { name: backup, persistentVolumeClaim: { claimName: {{ . }} } }

@@ -35,7 +35,6 @@ export const only: Record<string, readonly [value: string, kind: Kind, why: stri
   "tls-client-cert-file": ["", anything, noLinks],
   "tls-replication": ["no", yesNo, noLinks],
   "tls-cluster": ["no", yesNo, plainMigrate],
-  "tls-auto-reload-interval": ["0", smallCount, "send SIGHUP after the certificate has changed"],
   "cluster-replica-no-failover": ["no", yesNo, "use replica-priority 0 instead"],
   "import-mode": ["no", yesNo, "keys always expire. Copy data with `strongroom import`"],
   "rdma-port": ["0", smallCount, "RDMA is not supported. Connect clients over TCP"],

@@ -86,6 +86,7 @@ export interface ServerOptions {
   readonly "tls-ciphersuites"?: string | undefined;
   readonly "tls-session-caching"?: "yes" | "no";
   readonly "tls-session-cache-timeout"?: number;
+  readonly "tls-auto-reload-interval"?: number;
   readonly hasKeyPassphrase?: boolean;
   readonly dir?: string;
   readonly "tls-auth-clients-user"?: "off" | "CN" | "URI";

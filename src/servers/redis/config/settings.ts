@@ -195,6 +195,7 @@ function started(options: ServerOptions): Started[] {
     ["tls-ciphersuites", options["tls-ciphersuites"] ?? "", anything, atStart],
     ["tls-session-caching", options["tls-session-caching"] ?? "yes", yesNo, atStart],
     ["tls-session-cache-timeout", options["tls-session-cache-timeout"] ?? 300, smallCount, atStart],
+    ["tls-auto-reload-interval", options["tls-auto-reload-interval"] ?? 0, smallCount, atStart],
     ["tls-key-file-pass", options.hasKeyPassphrase ? "(hidden)" : "", anything, onHangup],
     ["dir", options.dir ?? "", anything, isProtected],
     ["dbfilename", "dump.rdb", anything, isProtected],
