@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname -- "$0")/../.."
 all=(tarball arm64 npm musl debian production podman compose replace-redis kubernetes
-  kubernetes-groups)
+  kubernetes-groups kubernetes-keys)
 [ $# -gt 0 ] || set -- "${all[@]}"
 for part; do
   [[ " ${all[*]} " = *" $part "* ]] || { echo "unknown part $part; use: ${all[*]}" >&2 && exit 2; }
