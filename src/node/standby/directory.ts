@@ -35,6 +35,8 @@ export interface Marker extends TimelineName {
   readonly wasCluster: boolean;
   /** The last record at a clean stop, and for how long no further one had arrived. */
   readonly silence?: { readonly record: number; readonly ms: number };
+  /** The primary's last known time, plus the silences that the standby has timed since. */
+  readonly reachedMs?: number;
   /** Set once the new database is complete, so that only the copy remains to be deleted. */
   readonly promoted?: Promoted;
 }

@@ -108,8 +108,11 @@ export class Follower {
           if (!deps.source.signal.aborted) throw error;
         });
         const { position, silentMs: ms } = standby;
-        if (directory.marker !== null && position !== null)
-          directory.mark({ ...directory.marker, silence: { record: position.record, ms } });
+        const { marker } = directory;
+        if (marker === null) return;
+        const reachedMs = Math.max(position?.timeMs ?? 0, marker.reachedMs ?? 0) + ms;
+        const silence = position === null ? {} : { silence: { record: position.record, ms } };
+        directory.mark({ ...marker, ...silence, reachedMs });
       }),
     );
   }

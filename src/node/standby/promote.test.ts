@@ -372,14 +372,40 @@ test("a clock that may be ahead expires no key without its own consent", async (
   expect(await site.serving(counter)).toBe(1);
 });
 
-test("a long outage that the standby has timed is not taken for a wrong clock", async () => {
+test.for(["readable", "lost"])(
+  "a long outage that the standby has timed is not taken for a wrong clock: %s backup",
+  async (backup) => {
+    const { node, site } = await twoSites();
+    const { shift, clock } = shiftedClock();
+    await Promise.all([node.node.close(), site.stop()]);
+    site.deps = { clock };
+    for (const days of [3, 6]) {
+      await site.start().until(({ isStarting }) => isStarting === false);
+      if (backup === "lost") site.objects.fault = () => "down";
+      shift.ms = days * 86_400_000;
+      await site.stop();
+    }
+    shift.ms += 2 * 3_600_000;
+    await expect(site.promote("no-backup")).rejects.toThrow("--accept clock");
+    shift.ms -= 2 * 3_600_000;
+    await site.promote("no-backup");
+  },
+);
+
+test("a promotion that was interrupted long ago is not finished without consent", async () => {
   const { node, site } = await twoSites();
   const { shift, clock } = shiftedClock();
-  await Promise.all([node.node.close(), site.stop()]);
+  await site.stop();
   site.deps = { clock };
-  await site.start().until(({ isStarting }) => isStarting === false);
-  shift.ms = 3 * 86_400_000;
-  await site.promote();
+  const finishing = vi.spyOn(StandbyDirectory.prototype, "finishPromotion");
+  finishing.mockImplementationOnce(throwBug);
+  await expect(site.promote("live-primary")).rejects.toThrow();
+  finishing.mockRestore();
+  await count(node);
+  await node.node.close();
+  shift.ms = 7 * 86_400_000;
+  await expect(site.promote()).rejects.toThrow(/interrupted.*--accept older-state/);
+  await site.promote("older-state");
 });
 
 test("a backup that rejects this machine's clock does not count as lost", async () => {

@@ -131,20 +131,31 @@ async function readToEnd(standby: Standby, request: PromoteRequest, { source }: 
   return { erasures, kekChanges };
 }
 
+/** Only a silence that was timed on the monotonic clock tells a long outage from a wrong clock. */
+function isMuchLater({ clock, directory }: Standby, timeMs: number): boolean {
+  return clock.nowMs() - Math.max(timeMs, directory.marker?.reachedMs ?? 0) > clockStepMsMax;
+}
+
 /**
  * A clock that is ahead would expire keys in what may be the last copy, and the database would
- * refuse writes once it was corrected. Only a silence that the standby has timed on the monotonic
- * clock tells a long outage from such a clock. @throws RESTORE_DIFFERS.
+ * refuse writes once it was corrected. @throws RESTORE_DIFFERS.
  */
 function checkClock(source: BackupSource, standby: Standby, timeMs: number): void {
-  const { silence } = standby.directory.marker as Marker;
-  const isTimed = silence !== undefined && silence.record === standby.copy?.position?.record;
-  const nowMs = standby.clock.nowMs();
-  if (nowMs - timeMs - (isTimed ? silence.ms : 0) <= clockStepMsMax) return;
+  if (!isMuchLater(standby, timeMs)) return;
   const text =
     `the standby's state is from ${renderMs(timeMs)}, but keys would expire by this machine's ` +
-    `clock, which shows ${renderMs(nowMs)}: correct the clock if it is wrong`;
+    `clock, which shows ${renderMs(standby.clock.nowMs())}: correct the clock if it is wrong`;
   deviate(source, "clock", text);
+}
+
+/** The copy may be gone, so the other checks cannot be repeated. @throws RESTORE_DIFFERS. */
+function checkInterrupted(source: BackupSource, standby: Standby, { timeMs }: Promoted): void {
+  if (!isMuchLater(standby, timeMs)) return;
+  const text =
+    `an interrupted promotion has left the state of ${renderMs(timeMs)}, and this machine's ` +
+    `clock shows ${renderMs(standby.clock.nowMs())}: check that clock, and if the primary has ` +
+    "written since, restore its backup into another directory instead";
+  deviate(source, "older-state", text);
 }
 
 async function writeDatabase(
@@ -213,8 +224,9 @@ export function promote(request: PromoteRequest, deps: RestoreDeps): Promise<Pro
         () => directory[Symbol.dispose](),
         () => standby.closeCopy(),
       );
-      const promoted =
-        directory.marker?.promoted ?? (await writeDatabase(standby, system, request, deps));
+      const earlier = directory.marker?.promoted;
+      if (earlier !== undefined) checkInterrupted(deps.source, standby, earlier);
+      const promoted = earlier ?? (await writeDatabase(standby, system, request, deps));
       checkSignal(deps.source);
       forgetFormer(system.disk, stateDir, dataDir);
       directory.mark({ ...(directory.marker as Marker), promoted });
