@@ -24,6 +24,8 @@ import { type Entry, RdbScanner, type ScanOptions } from "./scanner.ts";
 import { splitStream } from "./split-stream.ts";
 
 const wholeBytes = 256 * 1024;
+/** A transaction has no room for the largest string, which is therefore sent in two parts. */
+const stringPartBytes = 256 << 20;
 /** Payloads that arrive together share one work budget, no matter how well they are compressed. */
 const unconfirmedBytesMax = 1 << 20;
 /**
@@ -43,7 +45,7 @@ export interface LoaderOptions extends ScanOptions {
   readonly select: (database: number) => Promise<unknown>;
   /** See times.ts. */
   readonly shiftsExpiries: boolean;
-  /** Values larger than this are split, except for strings. */
+  /** Collections larger than this are split. */
   readonly wholeBytesMax?: number;
   /** Called after each key. The next key waits until the promise resolves. */
   readonly loaded: (entry: Entry) => Promise<void> | null;
@@ -74,7 +76,9 @@ export class RdbLoader {
     const until = entry.expireAt === 0 ? null : this.timeOf(entry, entry.expireAt, expireAtMax);
     if (entry.type === rdbType.string) {
       const value = await input.read(stringOf);
-      await (until === null ? send("SET", key, value) : send("SET", key, value, "PXAT", until));
+      if (value.length > stringPartBytes) await this.sendLongString(key, value, until);
+      else
+        await (until === null ? send("SET", key, value) : send("SET", key, value, "PXAT", until));
     } else if (entry.type === rdbType.module) await this.sendModuleValue(entry, until);
     else await this.sendCollection(entry, until);
     const pause = loaded(entry);
@@ -86,6 +90,13 @@ export class RdbLoader {
     const kept = shiftsExpiries ? keptTime(at, max) : Math.min(at, max);
     if (kept < at) findings.shortened(entry);
     return String(shiftsExpiries ? shiftedTime(kept) : kept);
+  }
+
+  private async sendLongString(key: Buffer, value: Buffer, until: string | null): Promise<void> {
+    const { send } = this.options;
+    await send("SET", key, value.subarray(0, stringPartBytes));
+    await send("APPEND", key, value.subarray(stringPartBytes));
+    if (until !== null) await send("PEXPIREAT", key, until);
   }
 
   private async sendCollection(entry: Entry, until: string | null): Promise<void> {
