@@ -27,20 +27,19 @@ interface Load extends Pick<LoaderOptions, "input" | "findings" | "from" | "shif
   progress(): string;
 }
 
+type Write = (database: number, commands: readonly Word[][]) => Promise<void>;
+
 /** Collects the next batch of commands while the target applies the previous one. */
-class Batches {
+export class Batches {
   /** The batch in flight. */
   writing: Promise<void> = Promise.resolve();
-  private readonly load: Load;
+  private readonly write: Write;
   private commands: Word[][] = [];
   private bytes = 0;
   private database = 0;
-  private sentMs = Date.now();
-  /** The end of the last key whose commands are complete. */
-  private reached: Partial<ImportRecord> = {};
 
-  constructor(load: Load) {
-    this.load = load;
+  constructor(write: Write) {
+    this.write = write;
   }
 
   readonly send: Send = (...words) => {
@@ -52,49 +51,59 @@ class Batches {
     return flushed;
   };
 
-  select(database: number): Promise<void> {
+  readonly select = (database: number): Promise<void> => {
     const flushed = this.flush();
     this.database = database;
     return flushed;
-  }
-
-  loaded(database: number): Promise<void> | null {
-    this.load.counted();
-    this.reached = { position: this.load.input.position, database };
-    return Date.now() - this.sentMs < batchMsMax ? null : this.flush();
-  }
+  };
 
   /** Starts the next batch once the previous one has succeeded. */
   async flush(): Promise<void> {
-    const { commands, database, reached } = this;
-    const { target, report } = this.load;
+    const { commands, database } = this;
+    if (commands.length === 0) return;
     this.commands = [];
     this.bytes = 0;
     await this.writing;
-    this.writing = target.write(database, commands).then(() => {
-      target.record = { ...target.record, ...reached };
-    });
+    this.writing = this.write(database, commands);
     // The next flush reports a failure.
     this.writing.catch(() => {});
-    this.sentMs = Date.now();
-    report.progress(this.load.progress());
+  }
+
+  /** Waits until the target has applied everything that was sent. */
+  async confirm(): Promise<void> {
+    await this.flush();
+    await this.writing;
   }
 }
 
 /** No command is in flight once it has returned or thrown. */
 export async function loadKeys(load: Load): Promise<RdbScanner> {
-  const { route, record } = load.target;
+  const { target, input, report } = load;
+  const { route, record } = target;
   assert(record.phase === "loading", "keys are loaded over changes that were already applied");
-  const batches = new Batches(load);
+  let sentMs = Date.now();
+  /** The end of the last key whose commands are complete. */
+  let reached: Partial<ImportRecord> = {};
+  const batches = new Batches(async (database, commands) => {
+    const done = reached;
+    sentMs = Date.now();
+    report.progress(load.progress());
+    await target.write(database, commands);
+    target.record = { ...target.record, ...done };
+  });
   try {
     const scanner = await new RdbLoader({
       ...load,
       databaseCount: route.databaseCount,
       // A master may still have keys in slots that it no longer owns.
       takes: (key) => owns(route.group, key) && owns(route.source, key),
-      send: stoppable(batches.send, load.report),
-      select: (database) => batches.select(database),
-      loaded: ({ database }) => batches.loaded(database),
+      send: stoppable(batches.send, report),
+      select: batches.select,
+      loaded: ({ database }) => {
+        load.counted();
+        reached = { position: input.position, database };
+        return Date.now() - sentMs < batchMsMax ? null : batches.flush();
+      },
     }).run();
     await batches.flush();
     return scanner;

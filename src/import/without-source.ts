@@ -13,7 +13,7 @@ import { placeOf } from "./live/suspect-keys.ts";
 import { findingsOf, quietMs } from "./prepare.ts";
 import { type ImportRecord, isRecordKey, readRecord } from "./record.ts";
 import { checkStop, type ImportRequest, type Report } from "./report.ts";
-import { fenceOthers, updateRecord } from "./scan/ownership.ts";
+import { updateRecord } from "./scan/ownership.ts";
 import { scanKeys } from "./scan/source.ts";
 import type { Shard } from "./shards.ts";
 import { Target, takenOver } from "./target.ts";
@@ -71,10 +71,7 @@ export async function endWithoutSource(request: ImportRequest): Promise<boolean>
     for (const recordKey of recordKeys.get(group) ?? [])
       listGaps(await updateRecord(client, { recordKey }, disown), findings);
   });
-  await target.resumingEach(report, async (client) => {
-    await fenceOthers(client, owner);
-    await restoreExpiries(client, report);
-  });
+  await target.resumingEach(report, (client) => restoreExpiries(client, report));
   await target.resumingEach(report, async (client, group) => {
     for (const key of recordKeys.get(group) ?? []) await client.call("DEL", key);
   });

@@ -231,6 +231,17 @@ test("groups: an import gives each group its keys and changes", { tags: "redis8"
   await following.ended;
   expect(await client.get(names[39])).toBe("2");
   expect(await client.ttl(names[39])).toBeLessThanOrEqual(9000);
+  const scan = [...words, "--method", "scan"];
+  const suspended = new Process([...scan, "--flush"]);
+  await until(() => !suspended.alive || suspended.output.includes("follows the source"));
+  suspended.signal("SIGSTOP");
+  await source.multi(names.map((name) => ["incr", name])).exec();
+  const replacing = await new Process([...scan, "--finish", "--compare"]).ended;
+  await Promise.all(names.map((name) => client.set(name, "new")));
+  suspended.signal("SIGCONT");
+  expect(replacing.output).toContain("41 keys: no difference");
+  expect((await suspended.ended).output).toContain("IMPORT_TAKEN_OVER");
+  for (const name of names) expect(await client.get(name)).toBe("new");
   source.disconnect();
   await peer.stop();
 });

@@ -221,17 +221,17 @@ test("import: of two that wait for the same snapshot, only one loads it", async 
   await expectEqual();
 });
 
-test("import: keys that arrive after another import has finished change nothing", async () => {
-  await fillList();
+/** Starts an import whose first command with this word is delayed. @returns how to release it. */
+async function heldAt(word: string, ...words: string[]) {
   const { promise: held, resolve: hold } = Promise.withResolvers<() => void>();
-  await using proxy = createServer((near) => {
+  let isHeld = false;
+  const proxy = createServer((near) => {
     const far = connect(node.port, "127.0.0.1");
     near.on("error", () => far.destroy());
     near.on("end", () => far.end());
     far.pipe(near);
-    let isHeld = false;
     near.on("data", (bytes) => {
-      if (!isHeld && bytes.includes("RPUSH")) {
+      if (!isHeld && bytes.includes(word)) {
         isHeld = true;
         far.cork();
         hold(() => far.uncork());
@@ -240,30 +240,43 @@ test("import: keys that arrive after another import has finished change nothing"
     });
   });
   await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
-  const to = `redis://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
-  const url = `redis://127.0.0.1:${redis.port}`;
-  const late = startProgram(["import", url, "--finish", "--to", to]);
+  const to = `redis://limited:secret@127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  await target.call(..."ACL SETUSER limited on >secret ~* +@all -@admin".split(" "));
+  const late = startProgram(["import", ...words, "--to", to]);
   const release = await held;
-  await completed(url, "--flush", "--finish");
-  await target.call("RPUSH", "l", "new");
-  release();
-  const { output } = await late.ended;
-  expect(String(await target.call("LLEN", "l"))).toBe(":50001\r\n");
-  expect(output).toContain("IMPORT_TAKEN_OVER");
-});
+  return () => {
+    release();
+    return late.ended.finally(() => proxy.close());
+  };
+}
 
-test("import: SCAN replaces another import only if it may disconnect it", async () => {
+test.for([
+  ["psync", "RPUSH", "scan"],
+  ["scan", "\r\nl\r\n", "psync"],
+  ["scan", "WATCH", "psync"],
+])(
+  "import: commands that arrive after another import has finished change nothing: %s %j",
+  async ([method, word, other]) => {
+    await fillList();
+    const url = `redis://127.0.0.1:${redis.port}`;
+    const release = await heldAt(word, url, "--finish", "--method", method);
+    await completed(url, "--flush", "--finish", "--method", other);
+    await target.call("RPUSH", "l", "new");
+    const { output } = await release();
+    expect(String(await target.call("LLEN", "l"))).toBe(":50001\r\n");
+    expect(output).toContain("IMPORT_TAKEN_OVER");
+  },
+);
+
+test("import: one that was delayed before its end does not end a later one", async () => {
   await fillList();
   const url = `redis://127.0.0.1:${redis.port}`;
-  const to = `redis://limited:secret@127.0.0.1:${node.port}`;
-  await target.call(..."ACL SETUSER limited on >secret ~* +@all -@admin".split(" "));
-  const words = ["import", url, "--method", "scan", "--to", to];
-  const first = startProgram(words);
-  await says(first, "follows the source");
-  first.signal("SIGKILL");
-  const { output } = await startProgram([...words, "--flush", "--finish"]).ended;
-  expect(output).toContain("needs +client|list +client|kill");
-  await completed(url, "--method", "scan", "--flush", "--finish");
+  const release = await heldAt('"finishing"', url, "--finish");
+  const later = importer(url, "--flush");
+  await says(later, "follows the source");
+  expect((await release()).output).toContain("IMPORT_TAKEN_OVER");
+  await completed(url, "--finish");
+  await later.ended;
   await expectEqual();
 });
 

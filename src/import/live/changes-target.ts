@@ -15,7 +15,7 @@ import { type RedisClient, replyText, sideError } from "../client.ts";
 import { type ImportRecord, parseRecord, recordKey, recordText } from "../record.ts";
 import type { ImportRequest } from "../report.ts";
 import { owns } from "../shards.ts";
-import { keyCounts, type Route, requireDatabase, type Target } from "../target.ts";
+import { keyCounts, type Route, requireDatabase, type Target, takenOver } from "../target.ts";
 import { type Changes, databasesIn, nameOf } from "./changes.ts";
 import { keysOf } from "./routing.ts";
 import { nextStep } from "./steps.ts";
@@ -30,9 +30,9 @@ import {
 
 /** The number of elements in the first step of a split command. Each rejection halves it. */
 const stepElementsMax = 50_000;
-/** Errors for a transaction that had no effect, because it was too large or others came first. */
+/** Errors for a transaction that had no effect: it was too large, or it can simply be repeated. */
 const tooLarge = /^EXECABORT .*\[(COMMAND_CHANGES_TOO_MUCH|REQUEST_TOO_LONG)\]/;
-const overloadReply = /^EXECABORT .*\[(ENTRY_CHANGES_TOO_MUCH|ENTRY_TOO_LONG)\]/;
+const repeatable = /^EXECABORT .*\[(ENTRY_CHANGES_TOO_MUCH|ENTRY_TOO_LONG|WATCH_INTERRUPTED)\]/;
 /**
  * Matches a command that was rejected for its arguments. Coded errors describe the target's state.
  */
@@ -83,6 +83,8 @@ export class ChangesTarget {
   /** The target has at least this many databases. */
   private databaseCount = 1;
   private savedPosition: number;
+  /** The record that the connection watches. Only its owner may send the next transaction. */
+  private watched: ImportRecord | null = null;
 
   private constructor(target: RedisClient, route: Route, record: ImportRecord) {
     this.route = route;
@@ -103,28 +105,31 @@ export class ChangesTarget {
     change: (present: ImportRecord) => ImportRecord,
   ): Promise<ChangesTarget> {
     return ChangesTarget.begin(target, route, (present) => {
-      if (present === null) throw new StrongroomError("IMPORT_TAKEN_OVER");
+      if (present === null) throw takenOver();
       return change(present);
     });
   }
 
-  /** Like `claim`, but the record need not exist. */
+  /**
+   * Like `claim`, but the record need not exist.
+   * @param change - Is called again if another process writes the record meanwhile.
+   */
   static async begin(
     target: RedisClient,
     route: Route,
-    change: (present: ImportRecord | null) => ImportRecord,
+    change: (present: ImportRecord | null) => ImportRecord | Promise<ImportRecord>,
   ): Promise<ChangesTarget> {
     for (;;) {
       const [, value] = await target.callAll(watching(route));
-      const claimed = new ChangesTarget(target, route, change(parseRecord(value)));
-      if (Array.isArray((await claimed.attempt([], claimed.record)).outcome)) return claimed;
+      const claimed = new ChangesTarget(target, route, await change(parseRecord(value)));
+      if (Array.isArray(await claimed.attempt([], claimed.record))) return claimed;
     }
   }
 
   /** @throws IMPORT_TAKEN_OVER if another process has resumed or finished the import. */
   async checkOwner(): Promise<void> {
     const owner = parseRecord(await this.target.call("GET", this.route.recordKey))?.owner;
-    if (owner !== this.record.owner) throw new StrongroomError("IMPORT_TAKEN_OVER");
+    if (owner !== this.record.owner) throw takenOver();
   }
 
   /** @throws IMPORT_TARGET_FAILED, IMPORT_TAKEN_OVER. */
@@ -182,6 +187,16 @@ export class ChangesTarget {
   /** Stores the record, so that another process knows that all replies have been checked. */
   async save(): Promise<void> {
     await this.transact([], this.record);
+  }
+
+  /** Changes the stored record. `change` may be called several times. */
+  async update(change: (present: ImportRecord) => ImportRecord): Promise<ImportRecord> {
+    for (;;) {
+      const next = change(this.ownRecord());
+      if (!Array.isArray(await this.attempt([], next))) continue;
+      this.record = next;
+      return next;
+    }
   }
 
   /** A cluster master flushes only its own slots. */
@@ -329,23 +344,23 @@ export class ChangesTarget {
     return ["SELECT", String(database < this.route.databaseCount ? database : 0)];
   }
 
-  /** Runs a transaction that also writes the next record. */
+  /** @throws IMPORT_TAKEN_OVER, also in all later calls. */
+  private ownRecord(): ImportRecord {
+    if (this.watched?.owner !== this.record.owner) throw takenOver();
+    return this.watched;
+  }
+
+  /** Runs a transaction that also writes the next record. It keeps another process's request. */
   private async transact(commands: Commands, next: ImportRecord): Promise<Outcome> {
     for (;;) {
-      const { outcome, owner } = await this.attempt(commands, next);
-      if (owner !== next.owner) throw new StrongroomError("IMPORT_TAKEN_OVER");
+      const { finisher, finisherPosition } = this.ownRecord();
+      const outcome = await this.attempt(commands, { ...next, finisher, finisherPosition });
       if (outcome !== null) return outcome;
     }
   }
 
-  /**
-   * `outcome` is null if a watched key appears to have changed, in which case nothing was applied.
-   * `owner` is the owner of the import afterwards.
-   */
-  private async attempt(
-    commands: Commands,
-    next: ImportRecord,
-  ): Promise<{ outcome: Outcome | null; owner: string | undefined }> {
+  /** @returns null if the record may have changed, in which case nothing was applied. */
+  private async attempt(commands: Commands, next: ImportRecord): Promise<Outcome | null> {
     const { recordKey: key } = this.route;
     // A SWAPDB from the source would move the record, so it is deleted while the commands run.
     const ending = [
@@ -357,23 +372,22 @@ export class ChangesTarget {
     const replies = await this.target.exchange([["MULTI"], ...inner, ["EXEC"], ...again]);
     const [result, watched, after] = replies.slice(-3) as [Value, Value, Value];
     const refused = replies.findIndex((reply) => reply instanceof ReplyError);
-    const owner = parseRecord(after)?.owner;
+    this.watched = watched instanceof ReplyError ? null : parseRecord(after);
     // Without the watch, the next transaction would also run after a takeover.
     if (watched instanceof ReplyError) throw this.refused(["WATCH"], watched);
     if (after instanceof ReplyError) throw this.refused(["GET"], after);
     if (result instanceof ReplyError) {
-      if (tooLarge.test(result.message)) return { outcome: result, owner };
+      if (tooLarge.test(result.message)) return result;
       const reply = replies[refused] as ReplyError;
-      if (commands.includes(inner[refused - 1]) && invalid.test(reply.message))
-        return { outcome: reply, owner };
-      if (!overloadReply.test(result.message)) throw this.refused(inner[refused - 1], reply);
+      if (commands.includes(inner[refused - 1]) && invalid.test(reply.message)) return reply;
+      if (!repeatable.test(result.message)) throw this.refused(inner[refused - 1], reply);
     }
-    if (!Array.isArray(result)) return { outcome: null, owner };
+    if (!Array.isArray(result)) return null;
     this.storesSuspectKeys = Boolean(next.suspectKeys?.length || next.unconfirmed?.length);
     // The work budget stopped the transaction halfway.
     if (result.at(-1) instanceof ReplyError)
       await this.abandon(this.refused(["EXEC"], result.at(-1)));
-    return { outcome: result.slice(1, -ending.length), owner };
+    return result.slice(1, -ending.length);
   }
 
   private refused(command: readonly Word[] | undefined, reply: Value | undefined): StrongroomError {
@@ -390,6 +404,10 @@ export async function beginFinishing(
 ) {
   for (const route of routes)
     await target.resuming(route.group, report, (client) =>
-      ChangesTarget.claim(client, route, (present) => ({ ...present, owner, phase: "finishing" })),
+      ChangesTarget.claim(client, route, (present) => {
+        // Another process may have emptied the target, and not have loaded all keys again.
+        if (present.owner !== owner) throw takenOver();
+        return { ...present, phase: "finishing" };
+      }),
     );
 }

@@ -218,9 +218,9 @@ class LiveImport implements Plan {
       stream,
     };
     const finishData = await source.beginData();
-    // Another import may have begun, or even finished, while the source prepared its snapshot.
-    const isFilled = route.source.slots === null && (await keyCounts(client)).size > 0;
-    const target = await ChangesTarget.begin(client, route, (present) => {
+    const target = await ChangesTarget.begin(client, route, async (present) => {
+      // Another import may have begun, or even finished, while the source prepared its snapshot.
+      const isFilled = route.source.slots === null && (await keyCounts(client)).size > 0;
       if (present !== null || isFilled) throw takenOver();
       return record;
     });
@@ -271,7 +271,8 @@ class LiveImport implements Plan {
       }
       try {
         const target = await ChangesTarget.claim(client, route, (present) => {
-          const isTaken = !isFirst && present.owner !== owner;
+          // After a load, `source` continues at this process's position, not at another one's.
+          const isTaken = (!isFirst || source !== null) && present.owner !== owner;
           if (isTaken || present.phase !== "following") throw takenOver();
           const { suspectKeys = [], unconfirmed = [] } = present;
           return {

@@ -33,7 +33,8 @@ export function forAll(
 
 /** Gives all groups of the target the function libraries of all masters. */
 export async function replaceLibraries(followers: readonly ScanFollower[]): Promise<void> {
-  for (const client of followers[0].parts.clients) await client.call("FUNCTION", "FLUSH");
+  const { target, write } = followers[0].parts;
+  for (const group of target.groups.keys()) await write(group, 0, [["FUNCTION", "FLUSH"]]);
   for (const follower of followers) await follower.copyLibraries();
 }
 

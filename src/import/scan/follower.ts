@@ -8,15 +8,17 @@
  * @module
  */
 import { assert } from "../../base/assert.ts";
+import type { Word } from "../../resp/requests.ts";
 import { streamTypes } from "../../state/commands/rdb/payload.ts";
 import type { RedisClient, Send } from "../client.ts";
 import type { Findings } from "../findings.ts";
+import { Batches } from "../load.ts";
 import type { RdbInput } from "../rdb/input.ts";
 import { type LoaderOptions, RdbLoader } from "../rdb/loader.ts";
 import { isRecordKey } from "../record.ts";
 import { checkStop, type Report, stoppable } from "../report.ts";
 import { owns, type Shard } from "../shards.ts";
-import { keyCounts, requireDatabase, type Target } from "../target.ts";
+import { keyCounts, type Target } from "../target.ts";
 import type { ChangeFeed } from "./feed.ts";
 import { keyPagesOf, ScanSource, scanKeys } from "./source.ts";
 import { gapBetween, type SourceStatus, statusOf } from "./status.ts";
@@ -40,8 +42,10 @@ interface FollowerParts {
   readonly source: ScanSource;
   readonly feed: ChangeFeed | null;
   readonly target: Target;
-  /** One connection for each group of the target. */
+  /** One connection for reading each group of the target. */
   readonly clients: readonly RedisClient[];
+  /** Applies commands to a group, unless another process has taken over. */
+  write(group: number, database: number, commands: readonly Word[][]): Promise<void>;
   readonly findings: Findings;
   readonly report: Report;
   /** Called after each batch, and repeatedly during a large one. */
@@ -59,6 +63,8 @@ export class ScanFollower {
   /** The source's status before the copy. */
   readonly first: SourceStatus;
   private readonly values: ValueSource;
+  /** One for each group of the target. */
+  private readonly batches: readonly Batches[];
   private readonly hasSeveralDatabases: boolean;
   /** The databases that either side has used. */
   private readonly databases = new Set<number>();
@@ -79,6 +85,9 @@ export class ScanFollower {
     this.hasSeveralDatabases = hasSeveralDatabases;
     this.latest = first;
     this.values = new ValueSource(parts.source, parts.findings);
+    this.batches = parts.target.groups.map(
+      (_, group) => new Batches((database, commands) => parts.write(group, database, commands)),
+    );
   }
 
   /** @throws IMPORT_* errors and FeedGap, as do all methods. */
@@ -208,14 +217,14 @@ export class ScanFollower {
 
   /** Adds the master's function libraries to all groups. */
   async copyLibraries(): Promise<void> {
-    for (const client of this.parts.clients)
-      await this.load(await this.values.libraries(), client, () => null);
+    for (const batches of this.batches)
+      await this.load(await this.values.libraries(), batches, () => null);
     await this.confirm();
   }
 
   /** Waits until the target has applied everything that was sent. */
   private async confirm(): Promise<void> {
-    await Promise.all(this.parts.clients.map((client) => client.call("PING")));
+    await Promise.all(this.batches.map((batches) => batches.confirm()));
   }
 
   /** True if the master lacks more than half of a sample of its keys in the target. */
@@ -231,14 +240,14 @@ export class ScanFollower {
   }
 
   private async prune(): Promise<void> {
-    for await (const { client, extra } of this.targetPages())
-      for (const key of extra) await client.send("UNLINK", key);
+    for await (const { group, database, extra } of this.targetPages())
+      await unlink(this.batches[group], database, extra);
   }
 
   /** Pages of the target's keys in the master's slots: their number, and those that it lacks. */
   private async *targetPages() {
     const { source, master, clients, report } = this.parts;
-    for (const client of clients)
+    for (const [group, client] of clients.entries())
       for (const database of (await keyCounts(client)).keys()) {
         const exists = database === 0 || (await source.hasDatabase(database));
         if (exists) await source.select(database);
@@ -248,21 +257,22 @@ export class ScanFollower {
           const keys = page.filter((key) => owns(master, key) && !isRecordKey(database, key));
           const asking = exists ? keys.map((key) => ["EXISTS", key]) : [];
           const replies = await source.client.callAll(asking);
-          yield { client, count: keys.length, extra: keys.filter((_, n) => !replies[n]) };
+          yield { group, database, count: keys.length, extra: keys.filter((_, n) => !replies[n]) };
         }
         if (exists) this.databases.add(database);
       }
   }
 
   private async copy(database: number, keys: readonly Buffer[]): Promise<void> {
-    const { target, clients } = this.parts;
+    const { target } = this.parts;
     this.databases.add(database);
     for (const [n, group] of target.groups.entries())
       for (let at = 0; at < keys.length; at += pageKeys) {
         const page = keys.slice(at, at + pageKeys).filter((key) => owns(group, key));
         let startMs = performance.now();
         for await (const batch of this.values.read(database, page)) {
-          const streams = await this.store(database, batch, clients[n]);
+          const streams = await this.store(database, batch, this.batches[n]);
+          await this.batches[n].flush();
           this.noteCosts(database, batch, streams, performance.now() - startMs);
           this.parts.progressed();
           startMs = performance.now();
@@ -271,27 +281,25 @@ export class ScanFollower {
   }
 
   /** Replaces the batch's keys in the target. @returns the names of the streams among them. */
-  private async store(database: number, batch: Batch, client: RedisClient): Promise<Set<string>> {
+  private async store(database: number, batch: Batch, batches: Batches): Promise<Set<string>> {
     const streams = new Set<string>();
     const loaded = new Set<string>();
     for (const input of batch.inputs)
-      await this.load(input, client, ({ key, type }) => {
+      await this.load(input, batches, ({ key, type }) => {
         const name = key.toString("latin1");
         loaded.add(name);
         if (streamTypes.includes(type)) streams.add(name);
         return null;
       });
     this.copied += loaded.size;
-    const absent = batch.keys.filter(
-      ({ key }) => !loaded.has(key.toString("latin1")) && !isRecordKey(database, key),
-    );
-    if (absent.length === 0 || database >= this.parts.target.databaseCount) return streams;
-    await selectIn(client, database);
-    for (const { key } of absent) await client.send("UNLINK", key);
+    const absent = batch.keys
+      .map(({ key }) => key)
+      .filter((key) => !loaded.has(key.toString("latin1")) && !isRecordKey(database, key));
+    if (database < this.parts.target.databaseCount) await unlink(batches, database, absent);
     return streams;
   }
 
-  private async load(input: RdbInput, client: RedisClient, loaded: LoaderOptions["loaded"]) {
+  private async load(input: RdbInput, batches: Batches, loaded: LoaderOptions["loaded"]) {
     const { findings, target, report } = this.parts;
     checkStop(report);
     const before = this.copiedBytes;
@@ -300,7 +308,7 @@ export class ScanFollower {
         this.copiedBytes = before + input.position;
         this.parts.progressed();
       }
-      return client.send(...words);
+      return batches.send(...words);
     };
     await new RdbLoader({
       input,
@@ -309,7 +317,7 @@ export class ScanFollower {
       shiftsExpiries: false,
       takes: () => true,
       send: stoppable(send, report),
-      select: (database) => selectIn(client, database),
+      select: batches.select,
       loaded,
     }).run();
     this.copiedBytes = before + input.position;
@@ -331,8 +339,8 @@ export class ScanFollower {
   }
 }
 
-/** Also waits for all earlier replies. */
-async function selectIn(client: RedisClient, database: number): Promise<void> {
-  if (database > 0) await requireDatabase(client, database);
-  await client.call("SELECT", `${database}`);
+async function unlink(batches: Batches, database: number, keys: readonly Buffer[]): Promise<void> {
+  if (keys.length === 0) return;
+  await batches.select(database);
+  for (const key of keys) await batches.send("UNLINK", key);
 }

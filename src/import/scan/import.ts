@@ -17,7 +17,7 @@ import { Survey } from "../survey.ts";
 import { keyCounts, type Route, retryDeadlineMs, type Target } from "../target.ts";
 import { ChangeFeed } from "./feed.ts";
 import { FeedGap } from "./follower.ts";
-import { deferToOwner, heartbeatMs, requireFencing } from "./ownership.ts";
+import { deferToOwner, heartbeatMs } from "./ownership.ts";
 import { type ScanRequest, ScanSession, type ScanTask } from "./session.ts";
 import { readByScan } from "./values.ts";
 
@@ -43,14 +43,15 @@ class ScanImport implements Plan, ScanTask {
   readonly routes: readonly Route[];
   readonly findings: Findings;
   readonly source: string;
+  found: ImportRecord | null = null;
   isOwner = false;
 
   constructor(request: ScanRequest, masters: readonly Shard[], target: Target) {
     this.request = request;
     this.masters = masters;
     this.target = target;
-    [this.route] = target.lanesOf({ slots: null });
-    this.routes = [this.route];
+    this.routes = target.lanesOf({ slots: null });
+    [this.route] = this.routes;
     this.findings = findingsOf(request);
     this.source = `scan ${request.source.host}:${request.source.port}`;
   }
@@ -88,8 +89,7 @@ class ScanImport implements Plan, ScanTask {
   async run(): Promise<number> {
     const { request, target, route } = this;
     const { report } = request;
-    const earlier = await scanRecordIn(target);
-    let record = request.filled === "flush" ? null : earlier;
+    let record = request.filled === "flush" ? null : await scanRecordIn(target);
     if (record?.source !== this.source) record = null;
     if (record?.phase === "finishing")
       report.note("an earlier command has made the cut-over, so later writes are not copied");
@@ -97,14 +97,15 @@ class ScanImport implements Plan, ScanTask {
     if (record?.phase !== "finishing") {
       if (!(await this.probeFeeds()) && !request.finishes)
         throw new StrongroomError("IMPORT_NO_CHANGE_FEED");
-      if (earlier !== null) await target.each(requireFencing);
-      await prepareTarget(this);
+      [this.found] = await prepareTarget(this);
       await this.follow();
     } else if (record.isInexact)
       this.findings.alters("the import that followed the source has listed data that differs");
     report.note("the target has all changes from the source");
     if (this.isOwner && !request.finishes) await this.awaitFinisher();
-    await target.deleteRecords(this.routes, report);
+    // A repeated command finds the import only by its first record.
+    await target.deleteRecords(this.routes.slice(1), report);
+    await target.deleteRecords([route], report);
     const counts = (await target.each(keyCounts)).flatMap((each) => [...each.values()]);
     return counts.reduce((sum, keys) => sum + keys, 0);
   }

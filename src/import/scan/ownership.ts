@@ -6,8 +6,7 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { StrongroomError } from "../../base/errors.ts";
-import { ReplyError } from "../../resp/values.ts";
-import { type RedisClient, replyText, sideError } from "../client.ts";
+import type { RedisClient } from "../client.ts";
 import { type ImportRecord, parseRecord, readRecord, recordText } from "../record.ts";
 import { checkStop, type ImportRequest } from "../report.ts";
 import { type Route, type Target, takenOver } from "../target.ts";
@@ -15,13 +14,15 @@ import { type Route, type Target, takenOver } from "../target.ts";
 export const heartbeatMs = 200;
 /** If a record does not change for this long, its process has ended. */
 const stallMsMax = 5000;
+/** The time at which a write checks whether the target is only slow. */
+const stallProbeMs = 4000;
 
 /** A process that has asked for the cut-over has ended if it misses this many heartbeats. */
 const missedBeatsMax = 50;
+/** It renews its request less often, because each renewal aborts one of the owner's transactions. */
+const renewalBeats = 10;
 
-const connectionPrefix = "strongroom-import-";
-
-/** Replaces the record atomically. `change` may be called several times. */
+/** Replaces another process's record atomically. `change` may be called several times. */
 export async function updateRecord(
   client: RedisClient,
   { recordKey }: Pick<Route, "recordKey">,
@@ -41,37 +42,6 @@ export async function updateRecord(
  */
 export function finisherOf({ finisher, finisherPosition = 0, position }: ImportRecord) {
   return position - finisherPosition <= missedBeatsMax ? finisher : undefined;
-}
-
-/** Marks a connection to the target, so that a process that takes over can close it. */
-export async function nameConnection(client: RedisClient, owner: string): Promise<void> {
-  await client.exchange([["CLIENT", "SETNAME", connectionPrefix + owner]]);
-}
-
-/**
- * Closes the connections of earlier processes. Hazard: one that was suspended could otherwise write
- * old values later. Without the right to do so, it stops at its next heartbeat.
- */
-export async function fenceOthers(client: RedisClient, owner: string): Promise<void> {
-  const [list] = await client.exchange([["CLIENT", "LIST"]]);
-  const rows = String(list).matchAll(
-    new RegExp(`^id=(\\d+) .* name=${connectionPrefix}(\\S+)`, "gm"),
-  );
-  const others = [...rows].filter(([, , name]) => name !== owner);
-  await client.exchange(others.map(([, id]) => ["CLIENT", "KILL", "ID", id]));
-}
-
-/** @throws IMPORT_TARGET_FAILED if `fenceOthers` would have no effect. */
-export async function requireFencing(client: RedisClient): Promise<void> {
-  const unusedId = String(Number.MAX_SAFE_INTEGER);
-  const replies = await client.exchange([
-    ["CLIENT", "LIST", "ID", unusedId],
-    ["CLIENT", "KILL", "ID", unusedId],
-  ]);
-  const refusal = replies.find((reply) => reply instanceof ReplyError);
-  if (refusal === undefined) return;
-  const need = "to replace an unfinished import, its user needs +client|list +client|kill";
-  throw sideError("target", `${need}: ${replyText(refusal)}`);
 }
 
 function requireRecord(record: ImportRecord | null): ImportRecord {
@@ -96,14 +66,15 @@ async function watchRecord(
 ): Promise<ImportRecord> {
   for (let last = -1, stalledMs = 0; ; stalledMs += heartbeatMs / 2) {
     // A busy target may answer reads while the heartbeat is queued. A write waits behind it.
-    const record = await (stalledMs < stallMsMax
-      ? readRecord(client, route.recordKey)
-      : updateRecord(client, route, requireRecord));
+    const record = await (stalledMs === stallProbeMs
+      ? updateRecord(client, route, requireRecord)
+      : readRecord(client, route.recordKey));
     if (record === null) throw takenOver();
     if (record.position !== last) stalledMs = 0;
     last = record.position;
     if (record.phase === "finishing" || isDone(record) || stalledMs >= stallMsMax) return record;
-    if (record.finisher === owner && record.finisherPosition !== record.position)
+    const { finisher, finisherPosition = 0, position } = record;
+    if (finisher === owner && position - finisherPosition >= renewalBeats)
       await changeRequest(client, route, {});
     checkStop(report);
     await delay(heartbeatMs / 2);

@@ -7,18 +7,21 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import type { Word } from "../../resp/requests.ts";
 import type { Endpoint, RedisClient } from "../client.ts";
 import type { Findings } from "../findings.ts";
 import { copyIndexes } from "../indexes/copy.ts";
+import { ChangesTarget } from "../live/changes-target.ts";
 import { type ImportRecord, readRecord } from "../record.ts";
 import { checkStop, type ImportRequest, mebibytes, SharedReport } from "../report.ts";
 import { mastersOf, type Shard } from "../shards.ts";
-import { type Route, type Target, takenOver, together } from "../target.ts";
+import { keyCounts, type Route, type Target, takenOver, together } from "../target.ts";
 import { checkMasters, cutOver, forAll, quietMs, replaceLibraries } from "./cut-over.ts";
 import { ChangeFeed } from "./feed.ts";
 import { ScanFollower } from "./follower.ts";
-import { fenceOthers, finisherOf, heartbeatMs, nameConnection, updateRecord } from "./ownership.ts";
+import { finisherOf, heartbeatMs } from "./ownership.ts";
 import { ScanSource } from "./source.ts";
+import { GroupWriter } from "./writer.ts";
 
 const copyIntervalMs = 100;
 const checkIntervalMs = 1000;
@@ -33,8 +36,10 @@ export interface ScanRequest extends ImportRequest {
 export interface ScanTask {
   readonly request: ScanRequest;
   readonly target: Target;
-  /** Holds the import's only record. */
-  readonly route: Route;
+  /** One per group. The first record has the progress, and the others only name the owner. */
+  readonly routes: readonly Route[];
+  /** The first record, when this process decided to replace its owner. */
+  readonly found: ImportRecord | null;
   readonly findings: Findings;
   /** Identifies the source in the record. */
   readonly source: string;
@@ -49,6 +54,8 @@ export class ScanSession {
   private readonly report: SharedReport;
   private readonly clients: RedisClient[] = [];
   private readonly followers: ScanFollower[] = [];
+  /** One per group, once the records have been claimed. */
+  private readonly writers: GroupWriter[] = [];
   private phase: ImportRecord["phase"] = "loading";
   private status = "connecting to the source";
   /** The other process that has asked this one to finish. */
@@ -68,13 +75,14 @@ export class ScanSession {
     const { report, task } = this;
     assert(this.clients.length === 0, "a session is run twice");
     try {
-      const keeper = await this.connect(task.route.group);
+      const [route] = task.routes;
+      const keeper = await this.connect(route.group);
       // The import may have been ended because the source no longer responds.
-      const record = await readRecord(keeper, task.route.recordKey);
+      const record = await readRecord(keeper, route.recordKey);
       if (task.isOwner && record?.owner !== task.request.owner) throw takenOver();
       for (const master of await mastersOf(task.request.source)) await this.addFollower(master);
       await this.claim(keeper);
-      await together([this.work(keeper, copied), this.beat(keeper)], () => report.stop());
+      await together([this.work(copied), this.beat()], () => report.stop());
       assert(this.phase === "finishing", "a session has ended without a cut-over");
     } finally {
       this.isLost = this.clients.some(({ isLost }) => isLost);
@@ -85,7 +93,6 @@ export class ScanSession {
   private async connect(group: Shard): Promise<RedisClient> {
     const client = await this.task.target.connect(group);
     this.clients.push(client);
-    await nameConnection(client, this.task.request.owner);
     return client;
   }
 
@@ -98,7 +105,9 @@ export class ScanSession {
     const clients: RedisClient[] = [];
     for (const group of target.groups) clients.push(await this.connect(group));
     const progressed = () => this.showProgress();
-    const parts = { master, source, feed, target, clients, findings, progressed };
+    const write = (group: number, database: number, commands: readonly Word[][]) =>
+      this.writers[group].write(database, commands);
+    const parts = { master, source, feed, target, clients, write, findings, progressed };
     this.followers.push(await ScanFollower.start({ ...parts, report: this.report }));
   }
 
@@ -107,8 +116,13 @@ export class ScanSession {
     const { owner, finishes } = task.request;
     const stream = followers.map(({ first }) => first.runId).join();
     await this.checkRestart(keeper, stream);
-    await updateRecord(keeper, task.route, (present) => {
-      if (task.isOwner && present?.owner !== owner) throw takenOver();
+    const [route, ...others] = task.routes;
+    const first = await ChangesTarget.begin(keeper, route, async (present) => {
+      const expected = task.isOwner ? owner : task.found?.owner;
+      if (present?.owner !== owner && present?.owner !== expected) throw takenOver();
+      // Another import may have finished since the checks, and the application be using its keys.
+      for (const client of present === null ? [keeper, ...followers[0].parts.clients.slice(1)] : [])
+        if ((await keyCounts(client)).size > 0) throw takenOver();
       this.finisher = task.isOwner ? present?.finisher : undefined;
       if (!finishes && !this.finisher && followers.some(({ parts }) => parts.feed === null))
         throw new StrongroomError("IMPORT_NO_CHANGE_FEED");
@@ -118,7 +132,14 @@ export class ScanSession {
       return { source: task.source, phase, owner, position, database: 0, stream, ...asked };
     });
     task.isOwner = true;
-    for (const client of followers[0].parts.clients) await fenceOthers(client, owner);
+    this.writers.push(new GroupWriter(first));
+    for (const other of others) {
+      const target = await ChangesTarget.begin(await this.connect(other.group), other, async () => {
+        await first.checkOwner();
+        return { source: task.source, phase: "following", owner, position: 0, database: 0, stream };
+      });
+      this.writers.push(new GroupWriter(target));
+    }
   }
 
   /**
@@ -127,7 +148,7 @@ export class ScanSession {
    * @param stream - The run ids of the masters.
    */
   private async checkRestart(keeper: RedisClient, stream: string): Promise<void> {
-    const earlier = await readRecord(keeper, this.task.route.recordKey);
+    const earlier = await readRecord(keeper, this.task.routes[0].recordKey);
     if (earlier === null || earlier.stream === stream) return;
     for (const follower of this.followers)
       if (await follower.lacksMostKeys())
@@ -135,18 +156,17 @@ export class ScanSession {
   }
 
   /** Updates the record. @throws IMPORT_TAKEN_OVER if it belongs to another process. */
-  private update(keeper: RedisClient, change: (present: ImportRecord) => Partial<ImportRecord>) {
-    return updateRecord(keeper, this.task.route, (present) => {
-      if (present?.owner !== this.task.request.owner) throw takenOver();
+  private update(change: (present: ImportRecord) => Partial<ImportRecord>) {
+    return this.writers[0].update((present) => {
       const { status } = this;
       return { ...present, position: present.position + 1, status, ...change(present) };
     });
   }
 
-  private async beat(keeper: RedisClient): Promise<void> {
+  private async beat(): Promise<void> {
     while (this.phase !== "finishing") {
       checkStop(this.report);
-      const record = await this.update(keeper, (present) =>
+      const record = await this.update((present) =>
         present.phase === "finishing" ? {} : { phase: this.phase, finisher: finisherOf(present) },
       ).catch((error) => {
         // The process that asked for the cut-over may have deleted the record already.
@@ -157,7 +177,7 @@ export class ScanSession {
     }
   }
 
-  private async work(keeper: RedisClient, copied: () => void): Promise<void> {
+  private async work(copied: () => void): Promise<void> {
     assert(this.task.isOwner, "keys are copied before the record is claimed");
     const { followers, report } = this;
     // Without a feed, only a copy during the cut-over counts.
@@ -165,7 +185,7 @@ export class ScanSession {
       await this.load();
       copied();
     }
-    for (let checkedMs = performance.now(); !(await this.finishOnRequest(keeper)); ) {
+    for (let checkedMs = performance.now(); !(await this.finishOnRequest()); ) {
       checkStop(report);
       await Promise.all([
         delay(copyIntervalMs),
@@ -190,7 +210,7 @@ export class ScanSession {
   }
 
   /** @returns true if the import has finished. */
-  private async finishOnRequest(keeper: RedisClient): Promise<boolean> {
+  private async finishOnRequest(): Promise<boolean> {
     assert(this.phase !== "finishing", "the import continues after its cut-over");
     const { request, findings } = this.task;
     if (!request.finishes && this.finisher === undefined) return false;
@@ -200,7 +220,7 @@ export class ScanSession {
     if (!isQuiet && request.finishes) throw new StrongroomError("IMPORT_SOURCE_CHANGES");
     if (isQuiet) await this.copyIndexes();
     const { isInexact } = findings;
-    const record = await this.update(keeper, ({ finisher }) =>
+    const record = await this.update(({ finisher }) =>
       isQuiet && (request.finishes || finisher !== undefined)
         ? { phase: "finishing", isInexact }
         : { finisher: undefined },
