@@ -291,3 +291,17 @@ test.each([
   expect(found.listed).toEqual([expect.stringMatching(/^skipped: key "k" .*a JSON document/)]);
   expect([found.call("EXISTS", "k"), found.call("EXISTS", "number")]).toEqual([0, 1]);
 });
+
+test("rdb: a very large string arrives in parts, followed by its expiry", async () => {
+  const bytes = (256 << 20) + 1;
+  const head = [Buffer.from([0]), encodeString(Buffer.from("bits")), encodeLength(bytes)];
+  const database = new Database();
+  const sent: unknown[] = [];
+  database.call = (name, _key, value) => sent.push([name, value?.length]);
+  await database.load(rdbFile([expirySoon, ...head, Buffer.alloc(bytes)]));
+  expect(sent.slice(1)).toEqual([
+    ["SET", bytes - 1],
+    ["APPEND", 1],
+    ["PEXPIREAT", 13],
+  ]);
+});
