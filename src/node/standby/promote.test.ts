@@ -398,7 +398,7 @@ test("a promotion that was interrupted long ago is not finished without consent"
   await site.stop();
   site.deps = { clock };
   const finishing = vi.spyOn(StandbyDirectory.prototype, "finishPromotion");
-  finishing.mockImplementationOnce(throwBug);
+  finishing.mockImplementationOnce(() => throwBug("killed"));
   await expect(site.promote("live-primary")).rejects.toThrow();
   finishing.mockRestore();
   await count(node);
