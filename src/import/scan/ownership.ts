@@ -19,7 +19,7 @@ const stallProbeMs = 4000;
 
 /** A process that has asked for the cut-over has ended if it misses this many heartbeats. */
 const missedBeatsMax = 50;
-/** It renews its request less often, because each renewal aborts one of the owner's transactions. */
+/** It skips some heartbeats, because each renewal aborts one of the owner's transactions. */
 const renewalBeats = 10;
 
 /** Replaces another process's record atomically. `change` may be called several times. */
