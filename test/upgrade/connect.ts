@@ -4,6 +4,7 @@
  */
 import type { TestNode } from "../../src/node/testing/harness.ts";
 import { serveRedis } from "../../src/servers/net/listen.ts";
+import { applyGroupSettings } from "../../src/servers/redis/config/group.ts";
 import { commands } from "../../src/state/commands/table.ts";
 import { Client } from "../support/resp.ts";
 
@@ -20,7 +21,9 @@ export async function connect({ node }: TestNode): Promise<Client & AsyncDisposa
     throw error;
   };
   const settings = { "enable-debug-command": "yes" } as const;
-  const server = await serveRedis({ engine: node.engine, commands, port: 0, report, settings });
+  const { engine } = node;
+  const configure = applyGroupSettings;
+  const server = await serveRedis({ engine, commands, port: 0, report, settings, configure });
   const client = await Client.open({ port: server.port });
   return Object.assign(client, {
     [Symbol.asyncDispose](): Promise<void> {

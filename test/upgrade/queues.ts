@@ -76,6 +76,10 @@ export async function useQueues(test: TestNode, c: Choices, pass: (ms: number) =
     await until(async () => (await moved()) > 0);
     await queues.ask("CancelMessageMoveTask", task);
   }
+  // Messages expire in a periodic job, which may not have run yet.
+  await until(
+    () => unused.size === 0,
+    () => `test/upgrade/queues.ts lacks ${[...unused].join(", ")}`,
+  );
   queues.service.close();
-  if (unused.size > 0) throw new Error(`test/upgrade/queues.ts lacks ${[...unused].join(", ")}`);
 }
