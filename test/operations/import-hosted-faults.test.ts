@@ -63,6 +63,19 @@ test.each([
   await ends(0, source.url, "--finish", "--compare");
 });
 
+test("hosted import: the target's idle timeout causes no second copy", async () => {
+  const flags = [...notifying, "--databases", "1"];
+  const source = await startHosted("redis8", `${noTracking} ${noStatistics}`, ...flags);
+  await source.run("SET a 1");
+  const first = await following(source.url, "--flush");
+  await say(target, "CONFIG SET timeout 11");
+  closers.push(() => say(target, "CONFIG SET timeout 0"));
+  // A blocked client does not time out.
+  await say(target, "BLPOP absent 13");
+  await ends(0, source.url, "--finish");
+  expect((await first.ended).output).not.toContain("copied again");
+});
+
 test("hosted import: without a feed or statistics, a writer is noticed", async () => {
   const source = await startHosted(
     "redis8",

@@ -39,8 +39,8 @@ const adding = { list: "RPUSH", set: "SADD", hash: "HSET", zset: "ZADD" } as con
 export interface LoaderOptions extends ScanOptions {
   readonly send: Send;
   /**
-   * Selects a database and waits for all replies. Rejects if the target cannot provide the
-   * database.
+   * Selects a database, and ends the current batch of commands. If the target cannot provide the
+   * database, a later call rejects.
    */
   readonly select: (database: number) => Promise<unknown>;
   /** See times.ts. */

@@ -93,6 +93,8 @@ export class ScanSession {
   private async connect(group: Shard): Promise<RedisClient> {
     const client = await this.task.target.connect(group);
     this.clients.push(client);
+    // Some are idle until the cut-over, which would copy everything again if one had timed out.
+    client.keepAlive();
     return client;
   }
 
