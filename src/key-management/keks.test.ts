@@ -283,7 +283,9 @@ test("key file: after a reload, every node uses the key that has replaced a lost
   await reload();
   expect(idsOf(follower)).toEqual([lost]);
   write(2);
+  await expect(leader.replaceKek(fresh(), lost, keks[0])).rejects.toThrow("MEMBER_INCAPABLE");
   await reload();
+  expect(idsOf(leader)).toEqual(idsOf(follower));
   const { kekId } = await leader.addKek(fresh(), keks[0]);
   // Only this process still has the lost KEK, which the backup may need.
   await reload();

@@ -92,7 +92,10 @@ export class KekSet {
         if (!isStrongroomError(error)) throw error;
       });
       if (kek === undefined) continue;
-      if (this.specs.get(kek.id) !== spec && this.of(kek.id) === null) {
+      // A removed key stays closed. A failed rewrap also leaves a key known but closed, and that
+      // one must be opened if it has replaced an open key.
+      const hasReplaced = this.keks.some(({ id }) => this.specs.get(id) === spec);
+      if (this.of(kek.id) === null && (hasReplaced || this.specs.get(kek.id) !== spec)) {
         this.specs.set(kek.id, spec);
         this.put(kek);
       } else kek.close();
