@@ -194,7 +194,8 @@ test.each(changes)(
   "moving watches: the client's node is ahead of the next leader, after %s and %s",
   async (before, change, reply) => {
     const group = await Group.open();
-    const [client, reader] = [group.session(2), group.session(2)];
+    const client = group.session(2);
+    const reader = group.session(2);
     await client(`${before}; watch k`);
     await reader("watch k");
     await group.handOver(1);
