@@ -300,7 +300,7 @@ export class MemberOpening {
     this.caughtUp = null;
     markUnflushed(node.disk, node.options.dataDir);
     await membership.join();
-    this.caughtUp = replica;
+    if (replica.state.haltedBy === null) this.caughtUp = replica;
     await this.replacement.joined(replica);
     await this.received.remove();
     if (membership.follows) confirmReplayed(node.keeper.document, control, encryption);
