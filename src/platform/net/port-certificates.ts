@@ -115,7 +115,7 @@ export class PortCertificates {
   private authorities: readonly X509Certificate[] = [];
   /** The absolute paths that CONFIG SET has left behind, which a configuration may still have. */
   private readonly replaced = { cert: new Set(), key: new Set(), ca: new Set() };
-  /** Of the certificate and the authorities in use. A new key needs a new certificate. */
+  /** Hashes the certificate and authorities in use. The key changes only with the certificate. */
   private digest = "";
   #passphrase: string | undefined;
 
