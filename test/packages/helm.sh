@@ -21,15 +21,28 @@ deploy() {
 ready() {
   soon prints "^($2)\$" kubectl get statefulset "$1" -o 'jsonpath={.status.readyReplicas}'
 }
+# delete_pods NAME… | -l SELECTOR: waits until these pods are gone. The wait of kubectl 1.34 itself
+# can mistake a successor for the deleted pod, and then never ends (kubernetes/kubernetes#135562).
+delete_pods() {
+  local uids
+  uids=$(kubectl get pods "$@" --no-headers -o custom-columns=:metadata.uid)
+  kubectl delete pods "$@" --wait=false >/dev/null
+  soon are_gone "$uids"
+}
+are_gone() {
+  local present
+  present=$(kubectl get pods --no-headers -o custom-columns=:metadata.uid) &&
+    ! grep -F "$1" <<<"$present"
+}
 # Deletes a pod, and waits until its successor is ready.
 replace() {
-  kubectl delete pod "$1" >/dev/null
+  delete_pods "$1"
   soon kubectl wait --for=condition=Ready "pod/$1" --timeout=10s
 }
 # Replaces the volumes of these pods by empty ones.
 wipe() {
   kubectl delete pvc "${@/#/data-}" --wait=false >/dev/null
-  kubectl delete pod "$@" >/dev/null
+  delete_pods "$@"
   soon kubectl wait --for=condition=Ready "${@/#/pod/}" --timeout=10s
 }
 run() { kubectl exec "$name-0" -- "$@"; }

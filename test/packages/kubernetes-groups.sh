@@ -43,7 +43,7 @@ kubectl scale statefulset strongroom-etcd-g1 --replicas 1 >/dev/null
 soon has_keys
 
 step "delete all pods"
-kubectl delete pods --all >/dev/null
+delete_pods -l app.kubernetes.io/name
 keeps_data
 soon has_keys
 soon run strongroom cluster doctor --deep

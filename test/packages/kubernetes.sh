@@ -69,8 +69,7 @@ values=cluster.enabled=true,tls.existingSecret=tls
 apply "$OLD" $values,kek.existingSecret=missing
 soon kubectl get pod strongroom-0
 apply "$OLD" $values
-kubectl delete pods -l app.kubernetes.io/instance=strongroom,app.kubernetes.io/component=node \
-  >/dev/null
+delete_pods -l app.kubernetes.io/instance=strongroom,app.kubernetes.io/component=node
 deploy "$OLD" $values
 for pod in strongroom-{,etcd-}{0,1,2}; do
   step "delete $pod"
@@ -78,7 +77,7 @@ for pod in strongroom-{,etcd-}{0,1,2}; do
   keeps_data
 done
 step "delete all pods"
-kubectl delete pods --all >/dev/null
+delete_pods -l app.kubernetes.io/name
 keeps_data
 step "kill all nodes"
 ready strongroom 3
