@@ -14,6 +14,7 @@ import { program } from "../../support/program.ts";
 import { requireAlarm } from "../checks.ts";
 import { adminOf, type Cluster } from "../cluster.ts";
 import type { Operator } from "../operator.ts";
+import { preferStored } from "../settings.ts";
 
 /** The path of the program of 1.0.0-rc.1, rc.2, rc.3 or rc.4. */
 export function oldRelease(which: "first" | "second" | "third" | "fourth"): string {
@@ -105,6 +106,8 @@ export async function upgrade(operator: Operator): Promise<void> {
   const { cluster, writer } = operator;
   const level = (await adminOf(await operator.pick()).status()).node.featureLevel;
   if (level <= 2) {
+    // The guide says to remove the settings that the old release does not know.
+    for (const node of cluster.nodes) if (node.settings === preferStored) node.settings = {};
     await restartTogether(operator, oldRelease(level === 1 ? "first" : "second"));
     await writer.check();
     await restartTogether(operator);
