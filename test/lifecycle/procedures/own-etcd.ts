@@ -130,6 +130,7 @@ export async function loseOwnEtcd(operator: Operator): Promise<void> {
   if (choices.once(2)) return recoverOn(operator, at, others);
   remove(etcdDirOf(at));
   await cluster.destroy(others);
-  await operator.change(`cluster detach --data-dir ${at.dataDir}`, { at, offline: true });
+  const expected = { at, offline: true, alreadyDone: /DETACH_NOT_MEMBER/ };
+  await operator.change(`cluster detach --data-dir ${at.dataDir}`, expected);
   await initCluster(operator, at);
 }
