@@ -1,6 +1,6 @@
 // Goal: written values can be read back. Truncated, too long and out-of-range data is refused.
 // Method: golden bytes, all truncations, random round trips, published FNV vectors.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   ByteReader,
@@ -71,13 +71,13 @@ test("bytes: integers above 2^53 - 1 are refused", () => {
   expect(() => new ByteWriter().safe64(-1)).toThrow(RangeError);
 });
 
-test("bytes: random values can be read back after the buffer grew", () => {
+test("bytes: random values can be read back after the buffer grew", async () => {
   const item = fc.oneof(
     fc.record({ kind: fc.constant("safe64" as const), n: fc.maxSafeNat() }),
     fc.record({ kind: fc.constant("u32" as const), n: fc.nat(0xffff_ffff) }),
     fc.record({ kind: fc.constant("u8" as const), n: fc.nat(255) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(item), fc.uint8Array(), fc.nat(9), (items, tail, size) => {
       const writer = new ByteWriter(size);
       for (const { kind, n } of items) writer[kind](n);

@@ -1,14 +1,14 @@
 // Goal: a queue returns the same elements as an array, with constant cost for any length.
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Queue } from "./queue.ts";
 
-test("queue: behaves like an array", () => {
+test("queue: behaves like an array", async () => {
   const steps = fc.array(fc.constantFrom("push", "push", "push", "shift", "shift", "pop"), {
     maxLength: 5000,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (names) => {
       const queue = new Queue<number>();
       const array: number[] = [];

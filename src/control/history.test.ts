@@ -1,6 +1,6 @@
 // Goal: every node has the same bounded history of key changes, in order. Each request is executed
 // once, and details are read back unchanged.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { FullNodeId } from "../base/brand.ts";
 import { controlOpcodes } from "../formats/codec/control.ts";
@@ -94,8 +94,8 @@ test("history: a missing event in the store is detected", () => {
   ).toThrow(/RECORDS_DAMAGED/);
 });
 
-test("history: a detail is bounded and is read back unchanged", () => {
-  fc.assert(
+test("history: a detail is bounded and is read back unchanged", async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: "binary", maxLength: detailMax, size: "max" }), (text) => {
       const detail = detailText(text);
       expect(detail.length).toBeLessThanOrEqual(detailMax);

@@ -2,7 +2,7 @@
 // restarts from its records. The invariants of the registry hold.
 // Method: random sequences of correct, repeated, reordered, cloned, rolled back and forged entries.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { controlOpcodes, encodeRegistration, splitTrailer } from "../formats/codec/control.ts";
 import { encodeKeyChange, type KeyChange, wrappedKeysDigest } from "../formats/codec/key-change.ts";
@@ -203,9 +203,9 @@ class Rows {
   }
 }
 
-test("two replicas stay equal, one of them restarting from its records after every flush", () => {
+test("two replicas stay equal, although one restarts after every flush", async () => {
   const seen = new Map<string, number>();
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(steps, fc.nat(4)), { minLength: 20, maxLength: 80 }),
       (sequence) => {

@@ -1,10 +1,10 @@
 // Goal: rows are read back unchanged from their text, and other text is refused.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { controlRows, rowText, rowValue } from "./row-text.ts";
 
-test("a row is read back unchanged", () => {
-  fc.assert(
+test("a row is read back unchanged", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300, size: "max" }), (bytes) => {
       expect(rowValue(rowText(Buffer.from(bytes))).equals(bytes)).toBe(true);
     }),

@@ -1,6 +1,6 @@
 // Goal: a key id stands for one key with one purpose, id 0 never encrypts, and dropped keys are
 // zeroed.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { loadPrimitives, type Primitives } from "../platform/crypto/primitives.ts";
 import { Keystore } from "./keystore.ts";
@@ -118,7 +118,7 @@ test("keystore: keys derived for different kinds, ids and places differ", () => 
   expect(new Set(keys.map((key) => key.toString("hex"))).size).toBe(keys.length);
 });
 
-test("physical keys: prefetched names get the same keys, and no other name does", () => {
+test("physical keys: prefetched names get the same keys, and no other name does", async () => {
   const keys = new PhysicalKeys(primitives, dek(3), 7);
   const plain = new PhysicalKeys(primitives, dek(3), 7);
   const name = fc.record({
@@ -138,7 +138,7 @@ test("physical keys: prefetched names get the same keys, and no other name does"
     return out.toString("hex");
   };
   const some = fc.array(name, { maxLength: 20 });
-  fc.assert(
+  await fc.assert(
     fc.property(some, some, fc.boolean(), (prefetched, others, whole) => {
       keys.beginPrefetch();
       const taken = prefetched.filter(({ keyspace, bytes }) =>
@@ -156,10 +156,10 @@ test("physical keys: prefetched names get the same keys, and no other name does"
   );
 });
 
-test("physical keys: long names are hashed like short ones", () => {
+test("physical keys: long names are hashed like short ones", async () => {
   const keys = new PhysicalKeys(primitives, dek(3), 7);
   const header = Buffer.from("R\0\x07\xff\xff\xff\xff", "latin1");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 9000 }), (name) => {
       const out = Buffer.alloc(16);
       const expected = Buffer.alloc(16);

@@ -1,6 +1,6 @@
 // Goal: the parser returns the same commands however the bytes are split, uses memory only for
 // received bytes, and neither crashes nor hangs on any input.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { defaultRespLimits } from "./limits.ts";
 import { RespParser } from "./parser.ts";
@@ -43,8 +43,8 @@ const commands = fc.array(
   },
 );
 
-test("parser: any split of the bytes gives the same commands, with a reused buffer", () => {
-  fc.assert(
+test("parser: any split of the bytes gives the same commands, with a reused buffer", async () => {
+  await fc.assert(
     fc.property(
       commands,
       fc.array(fc.integer({ min: 1, max: 30 })),
@@ -86,7 +86,7 @@ test("parser: detached bytes survive the reuse of the chunk", () => {
   expect(drain(parser)).toHaveLength(1);
 });
 
-test("parser: hostile bytes never crash it, and errors are permanent", () => {
+test("parser: hostile bytes never crash it, and errors are permanent", async () => {
   const piece = fc.oneof(
     fc.uint8Array({ maxLength: 30 }).map((b) => Buffer.from(b)),
     fc
@@ -107,7 +107,7 @@ test("parser: hostile bytes never crash it, and errors are permanent", () => {
       )
       .map((t) => Buffer.from(t)),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(piece, { maxLength: 40 }), (pieces) => {
       const parser = new RespParser();
       for (const p of pieces) {

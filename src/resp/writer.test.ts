@@ -1,5 +1,5 @@
 // Goal: every reply has the same bytes as in Redis, wherever a buffer ends.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { sized } from "../platform/testing/sized.ts";
 import { formatDouble } from "./numbers.ts";
@@ -47,9 +47,9 @@ test("writer: every reply has the expected bytes in RESP2 and RESP3", () => {
   }
 });
 
-test("writer: replies are correct wherever a buffer ends", () => {
+test("writer: replies are correct wherever a buffer ends", async () => {
   const size = fc.oneof(fc.integer({ min: 0, max: 60 }), fc.integer({ min: 0, max: 40_000 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(size, { maxLength: 40 }), (sizes) => {
       const pool = new BufferPool();
       const writer = new RespWriter(pool);

@@ -1,5 +1,5 @@
 // Goal: no display format in the console changes a byte, and no name can hide or reorder text.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   escaped,
@@ -25,7 +25,7 @@ const anyBytes = fc.oneof(
   fc.tuple(fc.jsonValue(), fc.nat(2)).map(([one, gap]) => utf8(JSON.stringify([one], null, gap))),
 );
 
-test("console: each format gives back the bytes that it shows", () => {
+test("console: each format gives back the bytes that it shows", async () => {
   const property = fc.property(anyBytes, (bytes) => {
     for (const format of formats.filter((one) => one.shows(bytes))) {
       expect(format.show(bytes)).not.toContain("\r");
@@ -34,7 +34,7 @@ test("console: each format gives back the bytes that it shows", () => {
     expect(escaped(bytes)).not.toMatch(/[\p{C}\u00a0]/u);
     expect(wordsOf(` set ${quoted(bytes)}  'a\\'b' `)).toEqual(["set", bytes, "a'b"]);
   });
-  fc.assert(property, { seed: 1, numRuns: 1000 });
+  await fc.assert(property, { seed: 1, numRuns: 1000 });
   for (const line of ['get "a', "get 'a'b"]) expect(() => wordsOf(line)).toThrow("quote");
 });
 

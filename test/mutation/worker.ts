@@ -5,7 +5,7 @@
 import { registerHooks } from "node:module";
 import { pathToFileURL } from "node:url";
 import { parentPort, workerData } from "node:worker_threads";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { runSeed } from "../../src/platform/testing/sized.ts";
 import { beginFile, tests } from "./collector.ts";
 

@@ -3,7 +3,7 @@
  * @module
  */
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, afterEach, expect } from "vitest";
 import { runSeed } from "../../src/platform/testing/sized.ts";
 

@@ -2,7 +2,7 @@
 // plan before it moves anything, and can be interrupted and repeated.
 // Method: plans for given and random sizes, and the command against a model of the groups.
 // @module-tag slow
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { difference, formatSlots, parseSlots, slotCount, union } from "../../base/slots.ts";
 import { systemClock } from "../../platform/process/clock.ts";
@@ -103,7 +103,7 @@ test("balance: a difference within the threshold moves nothing", () => {
   expect(new Model(["0-8491", "8492-16383"], {}, 1000).plan()).toHaveLength(1);
 });
 
-test("balance: a plan never widens the gap, and leaves nothing for a second one", () => {
+test("balance: a plan never widens the gap, and leaves nothing for a second one", async () => {
   const sizes = fc.dictionary(fc.nat(slotCount - 1).map(String), fc.nat(100 * mib));
   const property = fc.property(sizes, fc.nat(5000), fc.nat(4), (large, others, added) => {
     const slots = ["0-999", "1000-16383", ...new Array<string>(added).fill("none")];
@@ -116,7 +116,7 @@ test("balance: a plan never widens the gap, and leaves nothing for a second one"
     expect(Math.max(...after)).toBeLessThanOrEqual(1.05 * average + largest + slotCount);
     expect(model.plan()).toEqual([]);
   });
-  fc.assert(property, { numRuns: sized(10, 300), ...sized({ seed: 1 }, {}) });
+  await fc.assert(property, { numRuns: sized(10, 300), ...sized({ seed: 1 }, {}) });
 });
 
 test("balance: the plan comes first, and a dry run stops after it", async () => {

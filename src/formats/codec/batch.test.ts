@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   BatchDecoder,
@@ -96,9 +96,9 @@ const transactions = fc.record({
 });
 const time = fc.record({ ms: fc.nat(2 ** 48 - 1), logical: fc.nat(0xffff) });
 
-test("batch: random batches survive a round trip, with any headroom and tailroom", () => {
+test("batch: random batches survive a round trip, with any headroom and tailroom", async () => {
   const items = fc.array(fc.oneof<fc.Arbitrary<BatchItem>[]>(command, transactions));
-  fc.assert(
+  await fc.assert(
     fc.property(time, items, fc.nat(50), fc.nat(50), (at, list, headroom, tailroom) => {
       const body = writeBatch(at, list, headroom, tailroom);
       expect(readBatch(body)).toEqual({ ...at, items: list });
@@ -139,7 +139,7 @@ function keysAheadOf(bytes: Buffer, room: number): [string, number][] {
   ]);
 }
 
-test("batch: keysAhead returns the first arguments up to a transaction or the limit", () => {
+test("batch: keysAhead returns the first arguments up to a transaction or the limit", async () => {
   const args = fc.array(
     fc.string({ maxLength: 8 }).map((text) => Buffer.from(text, "latin1")),
     {
@@ -159,7 +159,7 @@ test("batch: keysAhead returns the first arguments up to a transaction or the li
         expected.slice(0, room),
       );
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test("batch: keysAhead never throws for truncated or invalid data", () => {

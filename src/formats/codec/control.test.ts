@@ -1,7 +1,7 @@
 // Goal: the format of control entries never changes. Truncated, padded or out-of-range data is
 // refused, and a trailer is valid only at its own position in the log.
 // Method: golden vectors, every truncation, every flipped bit, and round trips of random values.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Epoch, FullNodeId, KeyId } from "../../base/brand.ts";
 import { StrongroomError } from "../../base/errors.ts";
@@ -250,13 +250,13 @@ describe("limits", () => {
   });
 });
 
-test("random bytes are refused with a code or are canonical", () => {
+test("random bytes are refused with a code or are canonical", async () => {
   const decoders = [
     (b: Buffer) => encodeKeyChange(decodeKeyChange(b), stampOf(b)),
     (b: Buffer) => encodeBootstrap(decodeBootstrap(b), stampOf(b)),
     recodeRegistration,
   ];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 120 }), fc.nat(2), fc.nat(11), (bytes, which, tag) => {
       const body = Buffer.concat([Buffer.from([1]), Buffer.alloc(24), Buffer.from([tag]), bytes]);
       try {

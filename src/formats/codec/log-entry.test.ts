@@ -2,7 +2,7 @@
 // refused.
 // Method: a golden vector, every truncation, and round trips of random headers.
 import { createHash } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   entryHeaderBytes,
@@ -60,14 +60,14 @@ test("log entry: unknown versions and numbers above 2^53 are refused", () => {
   expect(() => readEntryHeader(entry)).toThrow(expect.objectContaining({ code: "FORMAT_RANGE" }));
 });
 
-test("log entry: random headers survive a round trip, invalid numbers are not written", () => {
+test("log entry: random headers round-trip, and invalid numbers are not written", async () => {
   const header = fc.record({
     keyId: fc.nat(0xffff_ffff),
     session: fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }),
     seq: fc.maxSafeNat(),
     previous: fc.uint8Array({ minLength: 32, maxLength: 32 }).map((bytes) => Buffer.from(bytes)),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(header, fc.integer({ min: 1, max: 50 }), (one, payload) => {
       expect(readEntryHeader(encode(one, payload))).toEqual(one);
     }),

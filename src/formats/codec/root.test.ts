@@ -1,6 +1,6 @@
 // Goal: the format of a root never changes, and truncated, unknown or reserved values are refused.
 // Method: a golden vector, every truncation, every type and flag, and random roots.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type RootHeader, readRootHeader, rootHeaderBytes, writeRootHeader } from "./root.ts";
 
@@ -65,9 +65,9 @@ test("root: unknown types, reserved flags and numbers above 2^53 are refused", (
   expect(() => read(long)).toThrow(expect.objectContaining({ code: "FORMAT_TRUNCATED" }));
 });
 
-test("root: random roots survive a round trip at any offset", () => {
+test("root: random roots survive a round trip at any offset", async () => {
   const parts = [fc.boolean(), fc.maxSafeNat(), fc.nat(0xffff_ffff)] as const;
-  fc.assert(
+  await fc.assert(
     fc.property(...parts, fc.uint8Array(), fc.nat(40), (raw, index, ordinal, key, at) => {
       const root = { type: 1, raw, timed: index % 2 === 0, index, ordinal, keyLength: key.length };
       const body = encode(root, key, Buffer.from("v"));

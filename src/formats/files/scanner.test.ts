@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { alignUp, blockBytes, fileSeed, frameHeaderBytes, writeFrameHeader } from "./framing.ts";
 import { FrameScanner } from "./scanner.ts";
@@ -37,8 +37,8 @@ function scan(bytes: Buffer, windowBytes = 8192): { bodies: string[]; end: numbe
 
 const lengths = fc.array(fc.array(fc.integer({ min: 1, max: 9000 }), { minLength: 1 }));
 
-test("all frames are found in order, whatever the window size", () => {
-  fc.assert(
+test("all frames are found in order, whatever the window size", async () => {
+  await fc.assert(
     fc.property(lengths, fc.constantFrom(4096, 10_000, 65_536), fc.boolean(), (batches, w, t) => {
       const whole = fileOf(batches, { tail: t ? 40_000 : 0 });
       const found = scan(whole, w);

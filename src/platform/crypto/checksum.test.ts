@@ -1,7 +1,7 @@
 // Goal: a file written with the addon can be read without it, and vice versa.
 // Method: the published check value, then random ranges compared with zlib.
 import { crc32 } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { crc32Of } from "./checksum.ts";
 
@@ -9,9 +9,9 @@ test("crc32: the result for the published check value is right", () => {
   expect(crc32Of(Buffer.from("123456789"), 0, 9, 0)).toBe(0xcbf43926);
 });
 
-test("crc32: the result equals zlib's for every length, offset and start", () => {
+test("crc32: the result equals zlib's for every length, offset and start", async () => {
   const bytes = fc.uint8Array({ minLength: 0, maxLength: 700 });
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, fc.nat(80), fc.integer({ min: 0, max: 0xffff_ffff }), (data, cut, start) => {
       const at = Math.min(cut, data.length);
       const expected = crc32(data.subarray(at), start);

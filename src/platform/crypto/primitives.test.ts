@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { Worker } from "node:worker_threads";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { DiskFile } from "../../base/ports.ts";
 import { alignedBuffer } from "../disk/aligned.ts";
@@ -31,9 +31,9 @@ describe("with the addon", { tags: "addon" }, () => {
   const native = loadPrimitives();
   primitivesSuite(native);
 
-  test("primitives: both implementations produce the same bytes", () => {
+  test("primitives: both implementations produce the same bytes", async () => {
     const bytes = (maxLength: number) => fc.uint8Array({ maxLength });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 32, maxLength: 32 }),
         bytes(256),

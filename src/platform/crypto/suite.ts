@@ -3,7 +3,7 @@
  * This suite tests what vectors do not cover: layout, bounds, refusals, disposal.
  * @module
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { alignedBuffer } from "../disk/aligned.ts";
 import { nonceBytes, openRow, type Primitives, tagBytes } from "./types.ts";
@@ -30,9 +30,9 @@ export function primitivesSuite(primitives: Primitives): void {
 }
 
 function aeadSuite(primitives: Primitives): void {
-  test("sealed text opens again, and no byte around it changes", () => {
+  test("sealed text opens again, and no byte around it changes", async () => {
     const bytes = fc.uint8Array({ maxLength: 700 });
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, bytes, fc.nat(50), fc.nat(50), (text, aad, at, room) => {
         const aead = primitives.aead(key, prefix);
         const before = layout(text, aad, at, room);
@@ -50,9 +50,9 @@ function aeadSuite(primitives: Primitives): void {
     );
   });
 
-  test("sealFrom equals seal in place and leaves the source unchanged", () => {
+  test("sealFrom equals seal in place and leaves the source unchanged", async () => {
     const bytes = fc.uint8Array({ maxLength: 700 });
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, bytes, fc.nat(50), fc.nat(50), (text, aad, at, from) => {
         const aead = primitives.aead(key, prefix);
         const wanted = layout(text, aad, at, 9);

@@ -4,7 +4,7 @@
 // @module-tag slow
 
 import { closeSync, openSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { loadNative, type NativeAddon } from "../native/native.ts";
 import { type Pair, Pairs, untilAsleep } from "../testing/pairs.ts";
@@ -133,7 +133,7 @@ test("sockets: a row reports a full or closed socket, and other rows are sent", 
   expect([rows[7], rows[11], rows[15]]).toEqual([-11, 7, -9]);
 });
 
-test("sockets: no argument causes an access outside the given buffers", () => {
+test("sockets: no argument causes an access outside the given buffers", async () => {
   // Close all slots, because a random argument could close one that is in use.
   pairs.close();
   const odd = fc.oneof(
@@ -160,7 +160,7 @@ test("sockets: no argument causes an access outside the given buffers", () => {
       }
     },
   );
-  fc.assert(property, { numRuns: 3000 });
+  await fc.assert(property, { numRuns: 3000 });
   const small = Buffer.alloc(10);
   expect(() => addon.socketsSendMany(Int32Array.from([0, 5, 6, 0]), 1, small)).toThrow(RangeError);
   expect(() => addon.socketsSendMany(Int32Array.from([0, -1, 6, 0]), 1, small)).toThrow(RangeError);

@@ -3,7 +3,7 @@
 // with values in their own memory, changed during encoding), and a run without room.
 // @module-tag slow
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { PhysicalKeys } from "../../crypto/physical-keys.ts";
 import { nativePrimitives } from "../../platform/crypto/native.ts";
@@ -77,7 +77,7 @@ function play({ entries, changed }: { entries: Drawn[]; changed: number[] }, one
   run.reserve(resident.frozenBytes);
   const encoder = new Encoder(deps, run, 0x1_0000_0002n << 16n, ...many(one));
   for (const n of changed) if (n < frozen.length) encoder.beforeChange(frozen[n]!);
-  for (let at = encoder.slice(frozen, 0); at < frozen.length; ) at = encoder.slice(frozen, at);
+  for (let at = encoder.slice(frozen, 0); at < frozen.length;) at = encoder.slice(frozen, at);
   const physicalOf = (id: number): string =>
     held.buffer(id).toString("hex", held.physicalAt(id), held.physicalAt(id) + 16);
   const after = Array.from(frozen, (id) => {
@@ -91,8 +91,8 @@ function play({ entries, changed }: { entries: Drawn[]; changed: number[] }, one
 const many = (one: boolean): [EncodeRecords | null] | [] => (one ? [null] : []);
 
 describe("with the addon", { tags: "addon" }, () => {
-  test("encoder: bulk encoding leaves the same result as encoding one by one", () => {
-    fc.assert(
+  test("encoder: bulk encoding leaves the same result as encoding one by one", async () => {
+    await fc.assert(
       fc.property(drawn, (set) => {
         expect(play(set, false)).toEqual(play(set, true));
       }),

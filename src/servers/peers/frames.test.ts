@@ -1,9 +1,9 @@
 // Goal: frames arrive unchanged, wherever TLS splits them and however late the socket sends them.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { FrameReader, FrameWriter, frameTypes } from "./frames.ts";
 
-test("frames: reused memory never overwrites a frame that is still needed", () => {
+test("frames: reused memory never overwrites a frame that is still needed", async () => {
   const size = fc.constantFrom(0, 1, 100, 20_000, 30_000, 70_000, 200_000);
   const frames = fc.array(fc.tuple(size, fc.nat(5)), { minLength: 20, maxLength: 30 });
   const property = fc.property(frames, fc.integer({ min: 1, max: 12 }), (all, cut) => {
@@ -27,5 +27,5 @@ test("frames: reused memory never overwrites a frame that is still needed", () =
     for (const send of unsent) send();
     expect(intact).toEqual(payloads.map(() => true));
   });
-  fc.assert(property, { numRuns: 30 });
+  await fc.assert(property, { numRuns: 30 });
 });

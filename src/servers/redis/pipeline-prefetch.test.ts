@@ -1,6 +1,6 @@
 // Goal: the GETs that will run next are announced to the engine, and no input can turn this hint
 // into a command.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { PipelinePrefetch } from "./pipeline-prefetch.ts";
 import { FakeEngine, FakeServer } from "./testing/fake.ts";
@@ -46,7 +46,7 @@ test("prefetch: a single GET and other commands are not announced", () => {
   }
 });
 
-test("prefetch: no input causes a read outside the received bytes", () => {
+test("prefetch: no input causes a read outside the received bytes", async () => {
   const piece = fc.constantFrom(
     ...[
       encoded("get", "a"),
@@ -57,7 +57,7 @@ test("prefetch: no input causes a read outside the received bytes", () => {
       "\r\n",
     ],
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(piece, { maxLength: 30 }), fc.nat(40), fc.nat(40), (pieces, skip, cut) => {
       const announced: number[] = [];
       const engine = new FakeEngine();

@@ -1,5 +1,5 @@
 // Goal: a stored user means the same after a restart, and rules allow exactly what they say.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { digestOf } from "../../platform/testing/digest.ts";
 import { sized } from "../../platform/testing/sized.ts";
@@ -38,8 +38,8 @@ const rule = fc.oneof(
   fc.constantFrom("(~k))", "(~k) ~a +select|0)", "+select|0 ~a", "+select|0\nuser"),
 );
 
-test("user: the text of the rules creates the same user", () => {
-  fc.assert(
+test("user: the text of the rules creates the same user", async () => {
+  await fc.assert(
     fc.property(fc.array(rule, { maxLength: 12 }), (rules) => {
       const user = new User("u");
       for (const each of rules) user.change(each);

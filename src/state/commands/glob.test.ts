@@ -1,5 +1,5 @@
 // Goal: patterns match the same text as in Redis, and no pattern takes exponential time.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { digestOf } from "../../platform/testing/digest.ts";
 import { Budget, commandPrice } from "../keyspace/budget.ts";
@@ -42,14 +42,14 @@ test.each<[string, string, boolean]>([
   expect(matches(pattern, text)).toBe(expected);
 });
 
-test("glob: a pattern without wildcards matches only itself", () => {
+test("glob: a pattern without wildcards matches only itself", async () => {
   const plain = fc.string({ unit: fc.constantFrom(..."abcXYZ019 .:{}") });
-  fc.assert(fc.property(plain, plain, (a, b) => matches(a, b) === (a === b)));
+  await fc.assert(fc.property(plain, plain, (a, b) => matches(a, b) === (a === b)));
 });
 
-test("glob: a star matches any text", () => {
+test("glob: a star matches any text", async () => {
   const text = fc.string({ unit: fc.constantFrom(..."ab") });
-  fc.assert(
+  await fc.assert(
     fc.property(text, text, text, (a, b, c) => matches(`${a}*${c}`, a + b + c) || a + b + c === a),
   );
 });

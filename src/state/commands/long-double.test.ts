@@ -1,6 +1,6 @@
 // Goal: results equal those of an x87 long double bit for bit. The differential test also compares
 // them with redis-server.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { addLongDouble, formatLongDouble, parseLongDouble } from "./long-double.ts";
 
@@ -51,12 +51,14 @@ test("long double: infinity is parsed but cannot be added", () => {
   expect(sum("1.1e4932", "-1.1e4932")).toBe("0");
 });
 
-test("long double: 64-bit integers are exact", () => {
-  fc.assert(fc.property(fc.bigInt(-(2n ** 64n), 2n ** 64n), (n) => sum(String(n)) === String(n)));
+test("long double: 64-bit integers are exact", async () => {
+  await fc.assert(
+    fc.property(fc.bigInt(-(2n ** 64n), 2n ** 64n), (n) => sum(String(n)) === String(n)),
+  );
 });
 
-test("long double: decimals that fit in 64 bits are unchanged", () => {
-  fc.assert(
+test("long double: decimals that fit in 64 bits are unchanged", async () => {
+  await fc.assert(
     fc.property(fc.boolean(), fc.nat(999999999999), (negative, digits) => {
       const fraction = String(digits).padStart(12, "0").replace(/0+$/, "");
       const text = fraction === "" ? "0" : `${negative ? "-" : ""}0.${fraction}`;

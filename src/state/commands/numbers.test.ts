@@ -1,5 +1,5 @@
 // Goal: the fast number functions agree with the exact ones, and are used only where they apply.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseInt64 } from "./args.ts";
 import { integerBytes, smallInteger } from "./numbers.ts";
@@ -16,8 +16,8 @@ test("numbers: integers of up to 15 digits are parsed, others are NaN", () => {
     expect(small(text)).toBeNaN();
 });
 
-test("numbers: the fast parser agrees with the exact one", () => {
-  fc.assert(
+test("numbers: the fast parser agrees with the exact one", async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: fc.constantFrom(..."-0123456789") }), (text) => {
       const quick = small(text);
       const bytes = Buffer.from(text);
@@ -27,8 +27,10 @@ test("numbers: the fast parser agrees with the exact one", () => {
   );
 });
 
-test("numbers: a safe integer is formatted as decimal text", () => {
-  fc.assert(fc.property(fc.maxSafeInteger(), (n) => integerBytes(n).toString() === String(n)));
+test("numbers: a safe integer is formatted as decimal text", async () => {
+  await fc.assert(
+    fc.property(fc.maxSafeInteger(), (n) => integerBytes(n).toString() === String(n)),
+  );
   for (const n of [0, -1, Number.MAX_SAFE_INTEGER, Number.MIN_SAFE_INTEGER])
     expect(integerBytes(n).toString()).toBe(String(n));
 });

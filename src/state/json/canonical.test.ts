@@ -1,7 +1,7 @@
 // Goal: the parser accepts exactly the valid JSON texts, and keeps their meaning and their numbers.
 // Method: compare with JSON.parse on random texts and their mutations, and pin the special cases.
 // @module-tag slow
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { sized } from "../../platform/testing/sized.ts";
 import { Budget } from "../keyspace/budget.ts";
@@ -16,7 +16,7 @@ const canonical = (text: string | Buffer): string =>
 const anyString = fc.string({ unit: "binary" });
 const anyValue = fc.jsonValue({ stringUnit: "binary" });
 
-test("canonical: white space and escapes do not change the result, which is a fixed point", () => {
+test("canonical: white space and escapes do not change the result, a fixed point", async () => {
   const escaped = (unit: string) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`;
   const property = fc.property(anyValue, (value) => {
     const text = canonical(JSON.stringify(value));
@@ -24,7 +24,7 @@ test("canonical: white space and escapes do not change the result, which is a fi
     expect(canonical(JSON.stringify(value, null, "\t").replace(/[^\0-~]/g, escaped))).toBe(text);
     expect(canonical(text)).toBe(text);
   });
-  fc.assert(property, runs);
+  await fc.assert(property, runs);
 });
 
 test("canonical: a changed text is refused if and only if JSON.parse refuses it", () => {
@@ -49,20 +49,20 @@ test("canonical: a changed text is refused if and only if JSON.parse refuses it"
   }
 });
 
-test("canonical: the shortcut for short decimals agrees with converting them", () => {
+test("canonical: the shortcut for short decimals agrees with converting them", async () => {
   const decimal = fc.stringMatching(/^-?(0|[1-9]\d{0,15})\.0{0,7}\d{1,16}$/);
   const property = fc.property(decimal, (text) => canonical(text) === doubleText(Number(text)));
-  fc.assert(property, { numRuns: 5 * runs.numRuns });
+  await fc.assert(property, { numRuns: 5 * runs.numRuns });
 });
 
-test("canonical: strings are decoded, measured and quoted again without loss", () => {
+test("canonical: strings are decoded, measured and quoted again without loss", async () => {
   const property = fc.property(anyString, (string) => {
     const text = Buffer.from(canonical(JSON.stringify(string)));
     expect(stringOf(text, wholeOf(text)).toString()).toBe(string);
     expect(stringLength(text, wholeOf(text))).toBe(Buffer.byteLength(string));
     expect(quoted(Buffer.from(string))).toEqual(text);
   });
-  fc.assert(property, runs);
+  await fc.assert(property, runs);
 });
 
 test("canonical: a repeated name keeps its first position and its last value, at any size", () => {

@@ -1,6 +1,6 @@
 // Goal: powers and narrow floats are right, although they avoid the platform's own functions.
 // Method: compare with exact results, and with the platform to within its own error.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { sized } from "../../platform/testing/sized.ts";
 import { Budget } from "../keyspace/budget.ts";
@@ -10,7 +10,7 @@ import { power } from "./power.ts";
 const runs = { numRuns: sized(300, 20_000) };
 const finite = fc.double({ noNaN: true, noDefaultInfinity: true });
 
-test("power: is the nearest double, or as close to Math.pow as that is to the truth", () => {
+test("power: is the nearest double, or as close to Math.pow as that is to the truth", async () => {
   const cases = [
     [390_625, 3, 5.960464477539062e16],
     [4, 0.5, 2],
@@ -31,15 +31,15 @@ test("power: is the nearest double, or as close to Math.pow as that is to the tr
     const error = Math.abs(found - expected);
     return Object.is(found, expected) || error <= Math.max(Math.abs(expected) * 3e-16, 5e-324);
   });
-  fc.assert(property, runs);
+  await fc.assert(property, runs);
 });
 
-test("floats: the text identifies the nearest 32-bit float", () => {
+test("floats: the text identifies the nearest 32-bit float", async () => {
   const property = fc.property(fc.double({ min: -3e38, max: 3e38, noNaN: true }), (value) => {
     const text = floatText(value, floatFormats.fp32, new Budget());
     return Object.is(Math.fround(Number(text)), Math.fround(value));
   });
-  fc.assert(property, runs);
+  await fc.assert(property, runs);
 });
 
 test.each([

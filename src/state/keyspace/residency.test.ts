@@ -4,7 +4,7 @@
 // Method: random changes, with random loads, evictions, freezes, and completed or failed flushes
 // between them, compared with plain Maps.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { sized } from "../../platform/testing/sized.ts";
 import { switchMode } from "./testing/mode.ts";
@@ -100,7 +100,9 @@ const storage: fc.Arbitrary<Step> = fc.constantFrom<Step[]>(
   (m) => m.resident.entries.compact(),
 );
 
-test("databases: random changes with random residency equal plain Maps", { tags: "slow" }, () => {
+test("databases: random changes with random residency equal plain Maps", {
+  tags: "slow",
+}, async () => {
   let early = 0;
   let loads = 0;
   const step = fc.oneof(
@@ -109,7 +111,7 @@ test("databases: random changes with random residency equal plain Maps", { tags:
     { weight: 1, arbitrary: whole },
   );
   const steps = fc.array(step, { minLength: 60, maxLength: 160 });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (list) => {
       const model = new Model();
       list.forEach((step, n) => {

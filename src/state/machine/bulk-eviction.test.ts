@@ -2,7 +2,7 @@
 // Method: two machines run the same random batches, evictions and flushes. One of them uses the
 // addon.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Command } from "../../formats/codec/testing/batches.ts";
 import { nativeEntries } from "../../platform/native/entries.ts";
@@ -98,8 +98,8 @@ function expectSame(one: Rig, other: Rig): void {
 
 test("bulk: evictions in bulk leave the same tables as single ones", {
   tags: ["addon", "slow"],
-}, () => {
-  fc.assert(
+}, async () => {
+  await fc.assert(
     fc.property(fc.array(entry, { minLength: 1, maxLength: 12 }), (entries) => {
       const steady = new Rig(1);
       const quick = new Rig(1, nativeEntries);

@@ -5,7 +5,7 @@
 // reloads, reads and flushes at random between entries and commands. The third restarts from the
 // last finished flush. Replies and the digest of all keys must be equal.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { expireCode } from "../../formats/codec/batch.ts";
 import type { BatchItem, Command, Transaction } from "../../formats/codec/testing/batches.ts";
@@ -195,11 +195,11 @@ const isPlan = (one: Item): one is Plan => "watched" in one;
 
 test("determinism: eviction, reload, flush, reads and replay do not change the state", {
   tags: "slow",
-}, () => {
+}, async () => {
   let loads = 0;
   let replayed = 0;
   let violated = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(entry, { minLength: 5, maxLength: 30 }), (entries) => {
       const steady = new Rig(1);
       const restless = new Restless();

@@ -3,7 +3,7 @@
 // Method: random writes on a machine that keeps everything, on one that evicts and reloads, and on
 // a plain model. All three are compared after each entry.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { expireFieldsCode } from "../../formats/codec/batch.ts";
 import type { Command } from "../../formats/codec/testing/batches.ts";
@@ -33,7 +33,7 @@ function shown(rig: Rig, key: string): Fields {
   const into = (list: string[]) => (field: Buffer, start: number, end: number) =>
     list.push(field.toString("latin1", start, end));
   for (const n of names.keys()) hash.visit(n, 1, into(picked));
-  for (let cursor = hash.scan(0n, 7, into(scanned)); cursor !== 0n; )
+  for (let cursor = hash.scan(0n, 7, into(scanned)); cursor !== 0n;)
     cursor = hash.scan(cursor, 7, into(scanned));
   expect([picked, scanned]).toEqual([names, names]);
   const lengths = names.map((name) => hash.valueLength(bytes(name)));
@@ -94,7 +94,7 @@ function play(model: Map<string, Fields>, drawn: Step, rig: Rig, nowMs: number):
 
 test("field expiry: replicas and a model agree, and the active expiry leaves nothing due", {
   tags: "slow",
-}, () => {
+}, async () => {
   const agree = (steps: Step[]): void => {
     const plain = new Rig();
     const restless = new Restless();
@@ -120,7 +120,9 @@ test("field expiry: replicas and a model agree, and the active expiry leaves not
     }
     expect(plain.databases.timedHashes.scan(0n, 100).members).toEqual([]);
   };
-  fc.assert(fc.property(fc.array(step, { minLength: 20, maxLength: 30 }), agree), { numRuns: 8 });
+  await fc.assert(fc.property(fc.array(step, { minLength: 20, maxLength: 30 }), agree), {
+    numRuns: 8,
+  });
 });
 
 test("field expiry: one command removes a bounded number of fields, and the next continues", () => {

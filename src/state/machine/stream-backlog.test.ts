@@ -4,7 +4,7 @@
 // reference for the results.
 // @module-tag slow
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { budgetMax } from "../keyspace/budget.ts";
 import { command, Rig } from "./testing/rig.ts";
@@ -109,7 +109,9 @@ const changes: readonly ((queue: Queue, n: number, group: string) => unknown)[] 
   (queue, _, group) => queue.run(`xreadgroup group ${group} live count 2 claim 0 streams s >`),
 ];
 
-test("backlog: both feature levels remove and deliver the same entries", { tags: "slow" }, () => {
+test("backlog: both feature levels remove and deliver the same entries", {
+  tags: "slow",
+}, async () => {
   const change = fc.tuple(fc.nat(changes.length - 1), fc.nat(150), fc.constantFrom("a", "b"));
   const history = fc.array(fc.noBias(change), { minLength: 40, maxLength: 60 });
   const property = fc.property(history, (all) => {
@@ -122,7 +124,7 @@ test("backlog: both feature levels remove and deliver the same entries", { tags:
     });
     expect(actual).toEqual(expected);
   });
-  fc.assert(property, { numRuns: 25 });
+  await fc.assert(property, { numRuns: 25 });
 });
 
 test("backlog: entries that reuse its ids after XSETID are not taken for pending", () => {

@@ -2,7 +2,7 @@
  * Test suite for every log engine. An engine's test file provides a harness and calls `logSuite`.
  * @module
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
 import type { LogIndex } from "../../base/brand.ts";
 import { sized } from "../../platform/testing/sized.ts";
@@ -262,7 +262,7 @@ export function logSuite(name: string, harness: LogHarness, has: LogCapabilities
         { weight: 2, arbitrary: fc.constantFrom("stop", "kill", "truncate", "read") },
       );
       await fc.assert(
-        fc.asyncProperty(fc.array(step, { maxLength: 25 }), async (steps) => {
+        fc.property(fc.array(step, { maxLength: 25 }), async (steps) => {
           await harness.reset();
           const oracle: Buffer[] = [];
           let log = await harness.open();

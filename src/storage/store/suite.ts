@@ -5,7 +5,7 @@
  */
 
 import { createHash } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { keyRecord, pageRecord } from "../../formats/codec/record.ts";
 import type { CommitMeta, RunBuilder, Store } from "./store.ts";
@@ -319,7 +319,7 @@ export function storeSuite(name: string, make: () => StoreHarness | Promise<Stor
       control: fc.nat(5),
       after: fc.constantFrom("", "", "reopen", "compact"),
     });
-    const steps = fc.sample(step, { numRuns: 60, seed: 7 });
+    const steps = await fc.sample(step, { numRuns: 60, seed: 7 });
     for (const { changes, control, after } of steps) {
       const run = store.newRun();
       index++;

@@ -2,7 +2,7 @@
 // same replies as from a single node.
 // @module-tag virtual-time
 // @module-tag slow
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { sized } from "../../../platform/testing/sized.ts";
 import { until } from "../../../platform/testing/wait.ts";
@@ -31,7 +31,7 @@ function stagesOf({ views: [former, next], leader }: RelayPair, isFormerFirst: b
 
 test.each(["leader", "follower"] as const)("handover: a client of the %s", async (node) => {
   const turns = fc.array(turn, { minLength: 4, maxLength: 12 });
-  const property = fc.asyncProperty(turns, fc.boolean(), async (all, isFormerFirst) => {
+  const property = fc.property(turns, fc.boolean(), async (all, isFormerFirst) => {
     const alone = new FakeServer().connect();
     const expected = all.map(({ lines }) => alone.call(...lines)).join("");
     const pair = new RelayPair();

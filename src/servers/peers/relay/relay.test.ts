@@ -2,7 +2,7 @@
 // a change of the leader it gets no wrong reply, and no write is sent twice.
 // @module-tag slow
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { sized } from "../../../platform/testing/sized.ts";
 import { pause } from "../../../platform/testing/wait.ts";
@@ -37,30 +37,26 @@ const step = fc.constantFrom(
 test("relay: a pipeline gets the same replies as at the leader", { tags: "slow" }, async () => {
   const counts = fc.array(fc.integer({ min: 0, max: 5 }), { maxLength: 20 });
   await fc.assert(
-    fc.asyncProperty(
-      fc.array(step, { minLength: 1, maxLength: 30 }),
-      counts,
-      async (lines, some) => {
-        const alone = new FakeServer().connect();
-        const expected = lines.map((line) => alone.call(line)).join("");
-        const pair = new RelayPair();
-        const client = pair.follower.connect();
-        let at = 0;
-        for (const count of some) {
-          if (client.transport.reading) {
-            client.send(...lines.slice(at, at + count));
-            at += count;
-          }
-          await pair.deliver(count);
-          pair.leader.engine.apply(count % 3);
-          pair.leader.host.settle();
+    fc.property(fc.array(step, { minLength: 1, maxLength: 30 }), counts, async (lines, some) => {
+      const alone = new FakeServer().connect();
+      const expected = lines.map((line) => alone.call(line)).join("");
+      const pair = new RelayPair();
+      const client = pair.follower.connect();
+      let at = 0;
+      for (const count of some) {
+        if (client.transport.reading) {
+          client.send(...lines.slice(at, at + count));
+          at += count;
         }
-        await pair.settle();
-        client.send(...lines.slice(at));
-        await pair.settle();
-        expect(client.transport.sent()).toBe(expected);
-      },
-    ),
+        await pair.deliver(count);
+        pair.leader.engine.apply(count % 3);
+        pair.leader.host.settle();
+      }
+      await pair.settle();
+      client.send(...lines.slice(at));
+      await pair.settle();
+      expect(client.transport.sent()).toBe(expected);
+    }),
     { numRuns: sized(60, 200) },
   );
 });

@@ -3,7 +3,7 @@
 // memory.
 // @module-tag slow
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { StrongroomError } from "../../../base/errors.ts";
 import { sized } from "../../../platform/testing/sized.ts";
@@ -58,9 +58,11 @@ const step = fc.constantFrom(
   "time 1",
 );
 
-test("connection: a pipeline gets the same replies as single commands", { tags: "slow" }, () => {
+test("connection: a pipeline gets the same replies as single commands", {
+  tags: "slow",
+}, async () => {
   const applied = fc.array(fc.integer({ min: 0, max: 4 }), { maxLength: 30 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 1, maxLength: 40 }), applied, (lines, counts) => {
       const alone = new FakeServer().connect();
       const expected = lines.map((line) => alone.call(line)).join("");

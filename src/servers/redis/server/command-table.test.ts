@@ -1,5 +1,5 @@
 // Goal: commands are found by their name in any case, and by nothing else.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { commands } from "../../../state/commands/table.ts";
 import { serverCommands } from "../commands/index.ts";
@@ -15,7 +15,7 @@ test("table: every name is found in any case", () => {
     }
 });
 
-test("table: bytes that only resemble a name are not found", () => {
+test("table: bytes that only resemble a name are not found", async () => {
   const names = new Set(table.entries.map(({ name }) => name));
   const bytes = fc.oneof(
     fc.uint8Array({ maxLength: 40 }),
@@ -27,7 +27,7 @@ test("table: bytes that only resemble a name are not found", () => {
       }),
     ),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, (data) => {
       const found = table.find(Buffer.from(data), 0, data.length);
       const name = Buffer.from(data).toString("latin1");

@@ -1,5 +1,5 @@
 // Goal: operations on words give the same result as on bytes, for every length and alignment.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { invertBytes, type Merge, mergeBytes } from "./words.ts";
 
@@ -10,9 +10,11 @@ const ops: Record<Merge, (a: number, b: number) => number> = {
   xor: (a, b) => a ^ b,
 };
 
-test("words: long and short strings are merged and inverted correctly", { tags: "slow" }, () => {
+test("words: long and short strings are merged and inverted correctly", {
+  tags: "slow",
+}, async () => {
   const lengths = fc.oneof(fc.nat(300), fc.integer({ min: 16_000, max: 40_000 }));
-  fc.assert(
+  await fc.assert(
     fc.property(lengths, fc.nat(7), fc.nat(200), fc.nat(), (length, from, more, seed) => {
       const bytes = (n: number, add: number): Uint8Array =>
         Uint8Array.from({ length: n }, (_, i) => (Math.imul(i + seed, 2654435761) >>> 13) + add);

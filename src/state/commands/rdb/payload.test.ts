@@ -1,6 +1,6 @@
 // Goal: DUMP writes the same bytes as Redis 7.0, and RESTORE accepts payloads of every Redis
 // version. Truncated, changed or invented payloads are refused.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { crc64 } from "./crc64.ts";
 import { listpackOf } from "./listpack.ts";
@@ -51,8 +51,8 @@ const values = fc.oneof(
     .map((parts) => Buffer.from(parts.join(""))),
 );
 
-test("payload: every string can be restored", () => {
-  fc.assert(
+test("payload: every string can be restored", async () => {
+  await fc.assert(
     fc.property(values, (value) => {
       const payload = stringPayload(value);
       expect(isPayload(payload)).toBe(true);
@@ -72,8 +72,8 @@ test("payload: every truncation and every flipped bit is refused", () => {
   }
 });
 
-test("payload: invented bytes give a value or null, never an exception", () => {
-  fc.assert(
+test("payload: invented bytes give a value or null, never an exception", async () => {
+  await fc.assert(
     fc.property(fc.nat(20), fc.uint8Array({ maxLength: 60 }), (type, bytes) => {
       decodePayload(Buffer.from([type, ...bytes]));
     }),
@@ -93,8 +93,8 @@ test("payload: a small payload cannot fill the memory", () => {
   }
 });
 
-test("lzf: compressed data is restored, and only with the right length", () => {
-  fc.assert(
+test("lzf: compressed data is restored, and only with the right length", async () => {
+  await fc.assert(
     fc.property(values, (value) => {
       const output = Buffer.alloc(value.length + 70);
       const end = lzfCompress(value, 0, value.length, output, 3, output.length);

@@ -1,6 +1,6 @@
 // Goal: RESTORE refuses corrupted streams without a change, and never fails in a way that would
 // halt a node. The sizes of listpack elements are those of the encoder.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { RespWriter } from "../../../resp/writer.ts";
 import { packedBytes } from "../../keyspace/streams/packed.ts";
@@ -48,7 +48,7 @@ test("streams: a payload with a changed bit is refused or restored", { tags: "sl
   }
 });
 
-test("streams: the sizes of listpack elements are those of the encoder", () => {
+test("streams: the sizes of listpack elements are those of the encoder", async () => {
   const integer = fc.bigInt({ min: -(2n ** 64n), max: 2n ** 64n }).map(String);
   const near = fc
     .tuple(fc.constantFrom(7, 12, 15, 23, 31, 63), fc.integer({ min: -2, max: 2 }), fc.boolean())
@@ -59,7 +59,7 @@ test("streams: the sizes of listpack elements are those of the encoder", () => {
     .constantFrom(63, 64, 125, 127, 4095, 4096, 16_380, 20_000)
     .map((n) => "x".repeat(n));
   const value = fc.oneof(integer, near, long, fc.string(), fc.constantFrom("-0", "00", "-", "+1"));
-  fc.assert(
+  await fc.assert(
     fc.property(value, (text) => {
       const bytes = Buffer.from(text);
       expect(packedBytes(bytes)).toBe(listpackOf([bytes]).length - 7);

@@ -1,7 +1,7 @@
 // Goal: set operations return the right members for sets of any size, whichever way they compute.
 // Method: random sets, compared with the same operations on strings.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Members } from "../../keyspace/members.ts";
 import { OracleKeyspace } from "../testing/oracle.ts";
@@ -32,16 +32,16 @@ function resultOf(operation: Operation, sets: readonly (readonly string[])[]): s
 const numeric = (members: Iterable<string>): string[] =>
   [...members].sort((a, b) => Number(a) - Number(b));
 
-test("sets: the union has every member once, integers in order", () => {
-  fc.assert(
+test("sets: the union has every member once, integers in order", async () => {
+  await fc.assert(
     fc.property(someSets, (sets) => {
       expect(resultOf(union, sets)).toEqual(numeric(new Set(sets.flat())));
     }),
   );
 });
 
-test("sets: the difference has the members of the first set that are in no other", () => {
-  fc.assert(
+test("sets: the difference has the members of the first set that are in no other", async () => {
+  await fc.assert(
     fc.property(someSets, (sets) => {
       const [first, ...others] = sets as [string[], ...string[][]];
       const kept = first.filter((member) => !others.some((other) => other.includes(member)));
@@ -50,8 +50,8 @@ test("sets: the difference has the members of the first set that are in no other
   );
 });
 
-test("sets: the intersection has the members of all sets, up to a limit", () => {
-  fc.assert(
+test("sets: the intersection has the members of all sets, up to a limit", async () => {
+  await fc.assert(
     fc.property(someSets, fc.integer({ min: 1, max: 9 }), (sets, max) => {
       const common = sets[0].filter((member) => sets.every((s) => s.includes(member)));
       expect(resultOf(intersection, sets)).toEqual(numeric(common));

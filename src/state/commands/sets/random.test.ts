@@ -1,7 +1,7 @@
 // Goal: SPOP and SRANDMEMBER return members of the set, different ones where they must be, and SPOP
 // removes exactly those. Every member is chosen about equally often.
 // @module-tag slow
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Value, ValueReply } from "../../../resp/values.ts";
 import { Args } from "../args.ts";
@@ -28,8 +28,8 @@ class Subject {
 
 const someMembers = fc.uniqueArray(fc.string({ minLength: 1 }), { minLength: 1, maxLength: 30 });
 
-test("sets: SPOP removes the members that it returns", () => {
-  fc.assert(
+test("sets: SPOP removes the members that it returns", async () => {
+  await fc.assert(
     fc.property(someMembers, fc.nat(40), (members, count) => {
       const subject = new Subject();
       subject.call("sadd", "s", ...members);
@@ -41,8 +41,8 @@ test("sets: SPOP removes the members that it returns", () => {
   );
 });
 
-test("sets: SRANDMEMBER changes nothing, and repeats members only if the count is negative", () => {
-  fc.assert(
+test("sets: SRANDMEMBER changes nothing, and repeats members only for a negative count", async () => {
+  await fc.assert(
     fc.property(someMembers, fc.integer({ min: -40, max: 40 }), (members, count) => {
       const subject = new Subject();
       subject.call("sadd", "s", ...members);

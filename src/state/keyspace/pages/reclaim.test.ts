@@ -1,7 +1,7 @@
 // Goal: every page of a deleted collection is deleted, after the pages that it refers to. An
 // interrupted job can start again from the root.
 // Method: drop collections with long elements, evict pages, and start again after random steps.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { sized } from "../../../platform/testing/sized.ts";
 import { treeKind } from "./kinds.ts";
@@ -11,8 +11,8 @@ import { ShelfPages } from "./testing/shelf.ts";
 
 test("reclaim: all pages of a dropped collection are deleted, in spite of interruptions", {
   tags: "slow",
-}, () => {
-  fc.assert(
+}, async () => {
+  await fc.assert(
     fc.property(fc.noShrink(fc.nat()), fc.boolean(), (seed, hasLong) => {
       const random = randomNumbers(seed);
       const stored = new StoredCollection(limitsOf(256), treeKind.hash);

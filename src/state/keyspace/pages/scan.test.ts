@@ -2,7 +2,7 @@
 // returns at least COUNT elements, and equal hashes stay together.
 // Method: hashes from a small range, so that many are equal. Other elements are added and removed
 // during the scan.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { treeKind } from "./kinds.ts";
 import { cursorMax, scan } from "./scan.ts";
@@ -12,8 +12,8 @@ const extremes = [-0x8000_0000, 0x7fff_ffff, -1, 0];
 
 test("scan: elements that stay are returned while others are added and removed", {
   tags: "slow",
-}, () => {
-  fc.assert(
+}, async () => {
+  await fc.assert(
     fc.property(fc.noShrink(fc.nat()), fc.integer({ min: 1, max: 50 }), (seed, count) => {
       const random = randomNumbers(seed);
       const stored = new StoredCollection(limitsOf(256), treeKind.set);

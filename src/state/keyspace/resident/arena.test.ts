@@ -2,7 +2,7 @@
 // without losing data.
 // Method: random allocations, each filled with its own byte, compared with a list.
 // @module-tag slow
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { AssertionError } from "../../../base/assert.ts";
 import { Arena } from "./arena.ts";
@@ -54,12 +54,12 @@ const sizes = fc.oneof(
   { weight: 1, arbitrary: fc.integer({ min: 131_000, max: 131_200 }) },
 );
 
-test("arena: allocations never overlap and every byte is accounted for", () => {
+test("arena: allocations never overlap and every byte is accounted for", async () => {
   const step = fc.oneof(
     { weight: 3, arbitrary: sizes.map((bytes) => ({ bytes, place: -1 })) },
     { weight: 2, arbitrary: fc.nat().map((place) => ({ bytes: 0, place })) },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
       const model = new Model();
       for (const { bytes, place } of steps)

@@ -2,7 +2,7 @@
 // the given buffers.
 // @module-tag slow
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { nativeEntries } from "../../../platform/native/entries.ts";
 import { databasesMax } from "../encoding-limits.ts";
@@ -121,14 +121,14 @@ describe("with the addon", { tags: "addon" }, () => {
     );
   });
 
-  test("many: corrupt tables cause no access outside their memory", () => {
+  test("many: corrupt tables cause no access outside their memory", async () => {
     const words = fc.oneof(
       { weight: 4, arbitrary: fc.nat(9) },
       fc.constantFrom(-1, 0x7fff_ffff, -0x8000_0000, 64, 65, 1023),
     );
     let generation = -100;
     const doubles = fc.oneof(fc.nat(70), fc.constantFrom(-1, Number.NaN, 1e300, 2 ** 31, 2 ** 40));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(words, { minLength: 40, maxLength: 40 }),
         fc.array(doubles, { minLength: 3, maxLength: 3 }),

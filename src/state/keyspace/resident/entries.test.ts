@@ -3,7 +3,7 @@
 // Method: random operations compared with a Map, with hashes that all collide, collide in groups,
 // or wrap around the end of a shard.
 // @module-tag slow
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { AssertionError } from "../../../base/assert.ts";
 import { sized } from "../../../platform/testing/sized.ts";
@@ -90,26 +90,30 @@ test.each<[string, HashOf]>([
   ["all equal", () => -1],
   ["equal and at the end of the shard", lastSlot],
   ["in a few neighbouring groups", grouped],
-])("entries: the table equals a Map while hashes are %s", { tags: "slow" }, (_name, hashOf) => {
-  const keys = Array.from({ length: 24 }, (_, n) => "abcdefgh".repeat(n * n).slice(0, n * 4) + n);
-  const step = fc.record({
-    key: fc.constantFrom(...keys),
-    keyspace: fc.constantFrom(1, 2),
-    bytes: fc.oneof(fc.nat(64), fc.nat(3000)),
-    remove: fc.boolean(),
-  });
-  fc.assert(
-    fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
-      const model = new Model(hashOf);
-      steps.forEach(({ key, keyspace, bytes, remove }, n) => {
-        if (remove) model.remove(key, keyspace);
-        else model.put(key, keyspace, Buffer.alloc(bytes, n));
-      });
-      model.check(keys, [1, 2]);
-    }),
-    { numRuns: sized(20, 60) },
-  );
-});
+])(
+  "entries: the table equals a Map while hashes are %s",
+  { tags: "slow" },
+  async (_name, hashOf) => {
+    const keys = Array.from({ length: 24 }, (_, n) => "abcdefgh".repeat(n * n).slice(0, n * 4) + n);
+    const step = fc.record({
+      key: fc.constantFrom(...keys),
+      keyspace: fc.constantFrom(1, 2),
+      bytes: fc.oneof(fc.nat(64), fc.nat(3000)),
+      remove: fc.boolean(),
+    });
+    await fc.assert(
+      fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
+        const model = new Model(hashOf);
+        steps.forEach(({ key, keyspace, bytes, remove }, n) => {
+          if (remove) model.remove(key, keyspace);
+          else model.put(key, keyspace, Buffer.alloc(bytes, n));
+        });
+        model.check(keys, [1, 2]);
+      }),
+      { numRuns: sized(20, 60) },
+    );
+  },
+);
 
 test("entries: growth of lines and shards keeps every entry and its fields", () => {
   const entries = new EntryTable(99);
@@ -249,7 +253,7 @@ test.for([true, false])("entries: shrinking keeps every entry (pages released: %
     ids[n] = 0;
   }
   const shardBefore = entries.tables.words[0].length;
-  for (let isBusy = true; isBusy; ) {
+  for (let isBusy = true; isBusy;) {
     isBusy = entries.trim();
     if (entries.shrink()) {
       entries.forward(ids);

@@ -1,15 +1,15 @@
 // Goal: a list returns the added ids in order however it grows, and is empty after `clear`.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { IdList } from "./idlist.ts";
 
-test("id list: it equals an array after single and bulk additions", { tags: "slow" }, () => {
+test("id list: it equals an array after single and bulk additions", { tags: "slow" }, async () => {
   const step = fc.oneof(
     fc.nat().map((id) => [id]),
     fc.array(fc.nat(), { maxLength: 3000 }),
     fc.constant(null),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 12 }), fc.nat(5), (steps, skip) => {
       const list = new IdList();
       let known: number[] = [];

@@ -2,7 +2,7 @@
 // definition in TypeScript, and the addon accesses no memory outside its buffers.
 // Method: two machines run the same random commands, one with the addon and one without.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { nativeEntries } from "../../../platform/native/entries.ts";
 import { sized } from "../../../platform/testing/sized.ts";
@@ -76,7 +76,7 @@ describe("fast path", { tags: "addon" }, () => {
 
   test("corrupted pages and tables end in a refusal or an exception, never a crash", {
     tags: "slow",
-  }, () => {
+  }, async () => {
     const members = Array.from({ length: 400 }, (_, n) => `member ${n}`);
     const writes = members.flatMap((member, n) => [
       command(0, "hset", n < 20 ? "small" : "hash", member, "v".repeat(70 * (n % 2))),
@@ -89,7 +89,7 @@ describe("fast path", { tags: "addon" }, () => {
     const corruption = fc.array(fc.tuple(fc.nat(), fc.nat(40), fc.nat(255), fc.nat(9)), {
       minLength: 20,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(corruption, (changes) => {
         const rig = new Rig(1, native);
         const { entries } = rig.resident;

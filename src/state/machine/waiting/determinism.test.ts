@@ -3,7 +3,7 @@
 // Method: a steady and a restless machine apply the same random entries. A third one restarts from
 // the last finished flush and applies the rest. All replies must be equal.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ByteWriter } from "../../../base/bytes.ts";
 import { endWaitCode } from "../../../formats/codec/batch.ts";
@@ -75,10 +75,10 @@ const entry = fc.record({ steps: fc.array(steps, { maxLength: 5 }), before: stor
 
 test("waiting: eviction, flushes and restarts do not change who is served", {
   tags: "slow",
-}, () => {
+}, async () => {
   let served = 0;
   let left = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(entry, { minLength: 8, maxLength: 40 }), (entries) => {
       const steady = new Rig(1);
       const restless = new Restless();

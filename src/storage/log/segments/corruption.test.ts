@@ -2,7 +2,7 @@
 // finds every entry. Only after a kill may the last entries be missing.
 // Method: specific corruption with a known outcome, then every kind of corruption at random
 // offsets.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { LogIndex } from "../../../base/brand.ts";
 import { isStrongroomError } from "../../../base/errors.ts";
@@ -176,7 +176,9 @@ const faults: Record<string, Fault> = {
   },
 };
 
-test("random corruption of any file: refused, or all entries are found", { tags: "slow" }, () => {
+test("random corruption of any file: refused, or all entries are found", {
+  tags: "slow",
+}, async () => {
   const place = fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true });
   const property = fc.property(
     fc.constantFrom(...Object.keys(faults)),
@@ -193,5 +195,5 @@ test("random corruption of any file: refused, or all entries are found", { tags:
       if (found !== 16) expect(found).toMatch(/^(LOG|FILE|FORMAT)_/);
     },
   );
-  fc.assert(property, { numRuns: 400 });
+  await fc.assert(property, { numRuns: 400 });
 });

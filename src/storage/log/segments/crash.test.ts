@@ -5,7 +5,7 @@
 // Then repeat this with a second crash during recovery. In another test each sync fails in turn,
 // the next process continues, and then the power fails.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { LogIndex } from "../../../base/brand.ts";
 import { isStrongroomError } from "../../../base/errors.ts";
@@ -154,7 +154,7 @@ test("any failed sync, then a restart, then a power failure", { tags: "slow" }, 
 
 test("repeated crashes at random points of recovery", async () => {
   const stops = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 2, maxLength: 6 });
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.boolean(),
     fc.boolean(),
     fc.integer({ min: 1, max: 150 }),

@@ -5,7 +5,7 @@
  */
 
 import { createHash } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { detachBuffer } from "../../../base/bytes.ts";
 import type { Scheduler } from "../../../base/ports.ts";
 import {
@@ -73,7 +73,7 @@ export function build(records: readonly Drawn[]): { buffer: Buffer; places: Uint
     else run.control(1, false, physical, Buffer.alloc(bytes));
   }
   const places: number[] = [];
-  for (let at = 0; at < run.bytes; ) {
+  for (let at = 0; at < run.bytes;) {
     const length = run.buffer.readUInt32BE(at);
     const body = at + frameHeaderBytes;
     const keyed = run.buffer[body] !== kindControl;

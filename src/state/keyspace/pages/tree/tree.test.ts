@@ -2,7 +2,7 @@
 // boundaries of pages nor on what is in memory. Nothing is left in the store when they are empty.
 // Method: random operations on plain Maps and arrays beside them, with three page sizes, and pages
 // that leave the memory in between. Small pages give trees of many levels.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { sized } from "../../../../platform/testing/sized.ts";
 import { Slices } from "../../byte-strings.ts";
@@ -24,10 +24,12 @@ const textOf = ({ buffer, start, end }: Field): string => buffer.toString("latin
 const hashOfAll = (member: Buffer): number => hashOf(secret, member, 0, member.length);
 
 /** Runs a test with random seeds for each page size. */
-function withSeeds(run: (random: (below: number) => number, limits: typeof pageLimits) => void) {
+async function withSeeds(
+  run: (random: (below: number) => number, limits: typeof pageLimits) => void,
+) {
   for (const limits of [limitsOf(256), limitsOf(1024), pageLimits]) {
     const seeds = fc.noShrink(fc.nat());
-    fc.assert(
+    await fc.assert(
       fc.property(seeds, (seed) => run(randomNumbers(seed), limits)),
       { numRuns: sized(1, 3) },
     );
@@ -48,8 +50,8 @@ function elementsOf(tree: Tree, from: number, count: number): [string, string][]
   return forwards;
 }
 
-test("tree: appending and removing a leaf at a time give the same elements", () => {
-  withSeeds((random, limits) => {
+test("tree: appending and removing a leaf at a time give the same elements", async () => {
+  await withSeeds((random, limits) => {
     const size = () => (random(100) === 0 ? lengths[random(lengths.length)] : random(20));
     const rows = Array.from({ length: 1000 }, (_, n): [string, string] => [
       `${n}`.padStart(4, "0") + "k".repeat(size()),
@@ -83,8 +85,10 @@ test("tree: appending and removing a leaf at a time give the same elements", () 
   });
 });
 
-test("tree: a hash equals a Map, in the order of the members' hashes", { tags: "slow" }, () => {
-  withSeeds((random, limits) => {
+test("tree: a hash equals a Map, in the order of the members' hashes", {
+  tags: "slow",
+}, async () => {
+  await withSeeds((random, limits) => {
     const stored = new StoredCollection(limits, treeKind.hash);
     const model = new Map<string, string>();
     const size = () => (random(100) === 0 ? lengths[random(lengths.length)] : random(40));
@@ -152,8 +156,8 @@ test("tree: page numbers may exceed 32 bits, as those of a busy queue do", () =>
   expect(found).toEqual(texts.toReversed());
 });
 
-test("tree: a list equals an array", { tags: "slow" }, () => {
-  withSeeds((random, limits) => {
+test("tree: a list equals an array", { tags: "slow" }, async () => {
+  await withSeeds((random, limits) => {
     const stored = new StoredCollection(limits, treeKind.list);
     const model: string[] = [];
     const place = (end: number) => [0, end, random(end + 1)][random(3)];
@@ -198,10 +202,10 @@ test("tree: a list equals an array", { tags: "slow" }, () => {
   });
 });
 
-test("tree: elements with scores are in the order of their scores, then of their members", () => {
+test("tree: elements with scores are ordered by score, then by member", async () => {
   const scores = [0, -0, 1, -1, 0.1, -0.1, 1e300, -1e300, 5e-324, -5e-324, 2 ** 53];
   scores.push(Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY);
-  withSeeds((random, limits) => {
+  await withSeeds((random, limits) => {
     const stored = new StoredCollection(limits, treeKind.scores);
     const model = new Map<string, number>();
     const key = new NumberKey();

@@ -1,6 +1,6 @@
 // Goal: the log ends before the first gap, whatever the order in which entries become known.
 // Method: compare with a set of indexes, for random orders; then each kind of change separately.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type KnownEntry, LogTail } from "./tail.ts";
 
@@ -8,9 +8,9 @@ const entry = (index: number, revision = 100 + index): KnownEntry => {
   return { index, revision, value: Buffer.from(String(index)) };
 };
 
-test("tail: the last entry is the one before the first gap", () => {
+test("tail: the last entry is the one before the first gap", async () => {
   const indexes = Array.from({ length: 12 }, (_, n) => n + 1);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.shuffledSubarray(indexes), (order) => {
       const tail = new LogTail();
       const known = new Set<number>();

@@ -2,7 +2,7 @@
 // does.
 // Method: random runs; one of their segments is compacted while the next run is indexed.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { keyRecord, kindControl } from "../../../../formats/codec/record.ts";
 import { frameHeaderBytes } from "../../../../formats/files/framing.ts";
@@ -114,7 +114,7 @@ describe("with the addon", { tags: "addon" }, () => {
     const steps = fc.array(stepOf(20), { minLength: 3, maxLength: 6 });
     const now = fc.constantFrom(0, 1, 1500, 2 ** 50);
     await fc.assert(
-      fc.asyncProperty(steps, fc.nat(), now, async (drawn, victim, nowMs) => {
+      fc.property(steps, fc.nat(), now, async (drawn, victim, nowMs) => {
         const expected = await play(drawn, victim, nowMs, single);
         expect(await play(drawn, victim, nowMs, native)).toEqual(expected);
       }),

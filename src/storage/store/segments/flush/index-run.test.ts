@@ -2,7 +2,7 @@
 // Method: runs of random puts, tombstones and control records. Keys repeat, even within a run, with
 // and without expiry, between marks and dropped keyspaces.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { keyRecord } from "../../../../formats/codec/record.ts";
 import { frameHeaderBytes } from "../../../../formats/files/framing.ts";
@@ -49,7 +49,7 @@ describe("with the addon", { tags: "addon" }, () => {
   }, async () => {
     const steps = fc.array(stepOf(keys.length), { minLength: 1, maxLength: 6 });
     await fc.assert(
-      fc.asyncProperty(steps, async (drawn) => {
+      fc.property(steps, async (drawn) => {
         expect(await play(drawn, nativeIndexRecords)).toEqual(await play(drawn, null));
       }),
       { numRuns: 60 },

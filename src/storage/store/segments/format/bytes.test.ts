@@ -2,15 +2,15 @@
 // bytes.
 // Method: random keys, many of which are equal or share their upper or lower half.
 // @module-tag slow
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { copyWords, ranksOf, viewOf } from "./bytes.ts";
 
-test("ranks follow ascending keys, and equal keys keep their order", () => {
+test("ranks follow ascending keys, and equal keys keep their order", async () => {
   const half = fc.constantFrom(0, 1, 0x7fff, 0x8000, 0xfffe, 0xffff);
   const near = fc.tuple(half, half).map(([high, low]) => high * 0x1_0000 + low);
   const heads = fc.oneof(near, fc.integer({ min: 0, max: 0xffff_ffff }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(heads, { maxLength: 300 }), (all) => {
       const order = all.map((_head, place) => place).sort((a, b) => all[a]! - all[b]! || a - b);
       const ranks = ranksOf(Uint32Array.from(all));

@@ -1,7 +1,7 @@
 // Goal: the index maps each key to its newest record, whatever the order of changes.
 // Method: random changes are compared with a plain Map; slot invariants are checked after each run.
 import { createHash } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { IndexCursor, randomRoot, scanRoots } from "./cursor.ts";
 import { expirySeconds, RecordIndex } from "./record-index.ts";
@@ -15,12 +15,12 @@ function put(index: RecordIndex, key: Buffer, place: number, flags: number, sequ
   index.place(key, 0, 1, place, 10, 7, slotRoot | flags, 0, sequence);
 }
 
-test("index: equals a map after random changes, and every slot is reachable", () => {
+test("index: equals a map after random changes, and every slot is reachable", async () => {
   const change = fc.record({
     key: fc.nat(keys.length - 1),
     what: fc.constantFrom("put", "tombstone", "mark", "unmark", "dropCopy", "forget"),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(change, { maxLength: 1500 }), (changes) => {
       const index = new RecordIndex(false);
       const oracle = new Map<number, { place: number; dead: boolean; copies: number }>();
@@ -75,8 +75,8 @@ function scanAll(index: RecordIndex, keyspace: number, count: number): string[] 
   return seen;
 }
 
-test("index: while loading the highest sequence wins in any order, and copies are counted", () => {
-  fc.assert(
+test("index: a load keeps the highest sequence in any order, and counts copies", async () => {
+  await fc.assert(
     fc.property(fc.shuffledSubarray([1, 2, 3, 4, 5], { minLength: 1 }), (sequences) => {
       const index = new RecordIndex(true);
       const key = keys[0] as Buffer;

@@ -1,7 +1,7 @@
 // Goal: loading hints in batches gives the same index as adding their records one by one.
 // Method: random records of a few keys in several segments, in any order; every word is compared.
 import { createHash } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { putSafe64, putU32 } from "../../../../base/bytes.ts";
 import {
@@ -92,9 +92,9 @@ const seen = (index: RecordIndex) => ({
 
 test("loading: a batch gives the same index as single records in any order", {
   tags: "slow",
-}, () => {
+}, async () => {
   const shape = fc.array(fc.array(record, { maxLength: 40 }), { minLength: 1, maxLength: 6 });
-  fc.assert(
+  await fc.assert(
     fc.property(shape, fc.boolean(), fc.nat(), (drawn, sorted, seed) => {
       const count = drawn.flat().length;
       let next = 0;
