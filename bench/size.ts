@@ -196,7 +196,7 @@ abstract class Trial {
   private async read(): Promise<void> {
     const { keys } = this.options;
     const stride = Math.ceil(keys / visitedKeysMax);
-    for (let next = 0; next < keys; ) {
+    for (let next = 0; next < keys;) {
       const names: string[] = [];
       for (; names.length < 1000 && next < keys; next += stride) names.push(keyName(next));
       if ((await this.redis.mgetBuffer(names)).includes(null)) throw new Error("it lacks keys");
@@ -205,7 +205,7 @@ abstract class Trial {
 
   private async scan(): Promise<void> {
     let cursor = "0";
-    for (let seen = 0; seen < visitedKeysMax; ) {
+    for (let seen = 0; seen < visitedKeysMax;) {
       const [next, keys] = await this.redis.scan(cursor, "COUNT", 1000);
       if (next === "0") return;
       cursor = next;

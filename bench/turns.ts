@@ -83,7 +83,7 @@ export async function takeTurns(
   const turns = servers.map((): number[] => []);
   try {
     for (const server of servers) clients.push(await startStopped(server, load, keys));
-    for (const end = performance.now() + seconds * 1000; performance.now() < end; )
+    for (const end = performance.now() + seconds * 1000; performance.now() < end;)
       for (const n of shuffled(servers.length)) {
         const server = servers[n];
         const before = await performed(server);

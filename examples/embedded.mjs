@@ -18,7 +18,7 @@ await using db = await open({
 await db.subscribe("news", ({ text }) => console.log(`news: ${text}`));
 
 // The transaction returns null if another task has ended this round in the meantime.
-for (let done = null; done === null; ) {
+for (let done = null; done === null;) {
   const watch = await db.watch("round");
   const round = Number(await db.execute("GET", "round")) + 1;
   done = await watch.transaction([

@@ -111,7 +111,7 @@ export class RunVerifier {
       return;
     }
     // The signature covers the run so far, and its predecessors up to their checkpoints.
-    for (let next: Run["predecessor"] = { run, seq }; next !== null; ) {
+    for (let next: Run["predecessor"] = { run, seq }; next !== null;) {
       const covered: NonNullable<Run["predecessor"]> = next;
       covered.run.exposed = covered.run.exposed.filter((line) => !(line.seq <= covered.seq));
       next = covered.run.predecessor;

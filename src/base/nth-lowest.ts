@@ -15,7 +15,7 @@ export function nthLowest(given: Float64Array, n: number): number {
     const pivot = values[(from + to) >>> 1];
     let lowerEnd = from;
     let higherStart = to;
-    for (let at = from; at < higherStart; ) {
+    for (let at = from; at < higherStart;) {
       const value = values[at];
       if (value < pivot) {
         values[at++] = values[lowerEnd];

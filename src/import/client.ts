@@ -194,7 +194,7 @@ export class RedisClient {
   private async receive(): Promise<void> {
     const replies = new ReplyReader();
     try {
-      for (let part = await this.connection.read(); part !== null; ) {
+      for (let part = await this.connection.read(); part !== null;) {
         replies.feed(part);
         for (let value = replies.take(); value !== undefined; value = replies.take())
           if (!this.takeMessage?.(value)) this.replied(value);

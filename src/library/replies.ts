@@ -10,15 +10,7 @@ export type Argument = string | number | bigint | Uint8Array;
 
 /** A reply with bulk strings as UTF-8 text. Errors inside EXEC's array are returned as values. */
 export type Reply =
-  | string
-  | number
-  | bigint
-  | boolean
-  | null
-  | ReplyError
-  | Reply[]
-  | Map<Reply, Reply>
-  | Set<Reply>;
+  string | number | bigint | boolean | null | ReplyError | Reply[] | Map<Reply, Reply> | Set<Reply>;
 
 type Words = readonly unknown[];
 type Text = string | null;

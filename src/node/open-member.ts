@@ -341,7 +341,7 @@ export async function requireOwnId(
     one.nodeId === nodeId &&
     ![incarnation, log.self.incarnation].includes(one.incarnation);
   let aliveMs = new Map<string, number>();
-  for (let stepMs = 0; ; ) {
+  for (let stepMs = 0; ;) {
     const rivals = log.members.filter(isRival).map((one) => one.incarnation);
     if (rivals.length === 0) return;
     aliveMs = new Map(rivals.map((one) => [one, (aliveMs.get(one) ?? -stepMs) + stepMs]));

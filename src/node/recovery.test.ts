@@ -363,7 +363,7 @@ function editSegment(data: Buffer, number: number, frame: number, at: number): B
 /** Frames of control records: file offset and body length. */
 function controlFrames(data: Buffer): { frame: number; length: number }[] {
   const found: { frame: number; length: number }[] = [];
-  for (let at = 4096; at + 16 < data.length; ) {
+  for (let at = 4096; at + 16 < data.length;) {
     const length = data.readUInt32BE(at);
     if (length === 0) {
       at = Math.ceil((at + 1) / 4096) * 4096;

@@ -16,7 +16,7 @@ export class Backlog {
   private readonly blocks = new Map<number, Buffer>();
 
   append(bytes: Buffer): void {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const number = Math.floor(this.end / blockBytes);
       const block = this.blocks.get(number) ?? Buffer.allocUnsafeSlow(blockBytes);
       this.blocks.set(number, block);

@@ -242,7 +242,7 @@ export class ChangeCollector implements ChangeObserver {
         savedAs = Buffer.concat([savedAs, Buffer.from(out.uniqueName())]);
         out.command("RENAME", keyOf(entries, end), savedAs);
       }
-      for (let to = end; pending.has(to); ) {
+      for (let to = end; pending.has(to);) {
         const known = pending.get(to) as KnownCollection;
         const from = known.entry;
         out.command("RENAME", from === end ? savedAs : keyOf(entries, from), keyOf(entries, to));

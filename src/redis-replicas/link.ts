@@ -201,7 +201,7 @@ export class Link implements RedisReplicaLink {
         await this.untilWoken();
         continue;
       }
-      for (const end = Math.min(backlog.end, offset + turnBytesMax); offset < end; ) {
+      for (const end = Math.min(backlog.end, offset + turnBytesMax); offset < end;) {
         const bytes = backlog.read(offset);
         this.write(bytes);
         offset += bytes.length;

@@ -73,7 +73,7 @@ export class FastRequests implements FastPathApi, EncodedWrites {
     if (!mayReadNow(this.deps) || blocks.mayBlock || reads.horizonMs !== 0) return 0;
     let end = to;
     // A write that changes nothing must still be refused where any other write would be.
-    if (!acceptsWrites(this.deps)) for (end = from; end < to && scanned.isRead(end); ) end++;
+    if (!acceptsWrites(this.deps)) for (end = from; end < to && scanned.isRead(end);) end++;
     const { readTime, pollTime } = reads;
     if (pollTime !== readTime) end = this.endOfKind(from, end);
     const { execution } = this.deps.machine.databases;

@@ -150,7 +150,7 @@ export class QueueMaintenance {
     this.movedMs = toMs;
     const errors: Error[] = [];
     const failed = (error: unknown) => errors.push(requireExpected(error));
-    for (let after = ""; !signal.aborted; ) {
+    for (let after = ""; !signal.aborted;) {
       const names = await this.read((db) => new Catalog(db).running(after, pageQueues));
       await Promise.all(names.map((name) => this.move(name, fromMs, toMs).catch(failed)));
       if (names.length < pageQueues) break;

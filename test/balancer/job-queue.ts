@@ -83,7 +83,7 @@ export class JobQueue {
     assert.equal(ended?.status, 0, ended?.output);
     const accepted = new Set(this.read("accepted"));
     const missing = (): Set<string> => accepted.difference(new Set(this.read("ran")));
-    for (let before = Number.POSITIVE_INFINITY; missing().size < before; ) {
+    for (let before = Number.POSITIVE_INFINITY; missing().size < before;) {
       before = missing().size;
       await pause(before === 0 ? 2000 : settledMs);
     }

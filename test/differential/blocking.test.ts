@@ -44,7 +44,7 @@ async function play(port: number, script: readonly string[]): Promise<string[]> 
    * reply to a later write of another client, which `control` sends to an unused database.
    */
   const settled = async (): Promise<void> => {
-    for (const deadline = performance.now() + settleMsMax; ; ) {
+    for (const deadline = performance.now() + settleMsMax; ;) {
       const info = (await control.call("INFO", "clients")).toString();
       const blocked = Number(/blocked_clients:(\d+)/.exec(info)?.[1]);
       if (blocked === [...missing.values()].filter((count) => count > 0).length) {

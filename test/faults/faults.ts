@@ -87,7 +87,7 @@ export class Faults {
   /** An operator moves slots from group to group all the time. */
   private async moveSlots(endMs: number): Promise<void> {
     const { choices } = this;
-    for (let from = 0; groups.length > 1 && performance.now() < endMs; ) {
+    for (let from = 0; groups.length > 1 && performance.now() < endMs;) {
       const to = (from + 1) % groups.length;
       const count = 1 + choices.below(8000);
       const command = `cluster move --from ${from} --to ${to} --count ${count}`;

@@ -37,7 +37,7 @@ export class ReplyChecker {
   }
 
   receive(data: Buffer): void {
-    for (let at = 0; at < data.length && this.problem === null; ) {
+    for (let at = 0; at < data.length && this.problem === null;) {
       const skipped = Math.min(Math.max(0, this.bulkBytes), data.length - at);
       this.bulkBytes -= skipped;
       at += skipped;

@@ -59,7 +59,7 @@ function coveredIn20Walks(planner: Planner): Set<string> {
   const covered = new Set<string>();
   for (let seed = 1; seed <= 20; seed++) {
     const choices = new Choices(seed);
-    for (const walk: Step[] = []; walk.length <= 20; ) {
+    for (const walk: Step[] = []; walk.length <= 20;) {
       walk.push(planner.next(walk, covered, choices));
       for (const combination of coveredBy(walk)) covered.add(combination);
     }

@@ -29,7 +29,7 @@ import { SearchIndex } from "../../src/state/search/index/search-index.ts";
 
 const faults: Readonly<Record<string, (context?: CommandContext) => void>> = {
   heap: () => {
-    for (const kept: number[][] = []; ; ) kept.push(new Array(100_000).fill(0.5));
+    for (const kept: number[][] = []; ;) kept.push(new Array(100_000).fill(0.5));
   },
   exception: () => {
     throw new TypeError("s3cr3t");

@@ -178,7 +178,7 @@ function disaster(data: "lost" | "restored", closes: boolean): Action {
     await replaceEtcd(cluster, store, closes);
     if (isOutage) group.machines.toSorted((a, b) => a.stored.index - b.stored.index)[0].start();
     for (const one of isOutage ? machines : []) later(cluster, () => one.start());
-    for (let phase: unknown; phase === undefined; ) {
+    for (let phase: unknown; phase === undefined;) {
       await world.sleep(world.between(0, 1000));
       if (!cluster.isFaulty) return;
       phase = await commands.recover(world.pick(group.machines), cluster);

@@ -171,7 +171,7 @@ export class QueueClients {
   }
 
   private async drain(queue: string): Promise<boolean> {
-    for (let isMore = true; isMore; ) {
+    for (let isMore = true; isMore;) {
       const received = await this.receive(queue, { MaxNumberOfMessages: 10, VisibilityTimeout: 5 });
       await this.delete(queue, received, true);
       isMore = received.length > 0;

@@ -46,7 +46,7 @@ async function newestFrom(reader: TimelineReader, number: number) {
 
 async function newestBase(reader: TimelineReader, head: OpenedRecord) {
   let corruption: StrongroomError | null = null;
-  for (let number = head.content.base; number !== 0; ) {
+  for (let number = head.content.base; number !== 0;) {
     const record = await orCorruption(reader.base(number));
     if (!(record instanceof StrongroomError))
       return { base: await withoutDeleted(reader, record.content), corruption };
@@ -106,8 +106,7 @@ export async function authorOfHead({ reader, head }: Overview): Promise<Author |
  * The newest state, the state at a time (milliseconds since 1970), or the state after a log entry.
  */
 export type Target =
-  | { readonly by: "newest" }
-  | { readonly by: "timeMs" | "index"; readonly value: number };
+  { readonly by: "newest" } | { readonly by: "timeMs" | "index"; readonly value: number };
 
 export const renderMs = (ms: number): string => new Date(ms).toISOString();
 

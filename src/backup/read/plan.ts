@@ -195,7 +195,7 @@ async function widened(one: Survey): Promise<Survey> {
 
 /** Moves groups back to earlier states until their steps are consistent. */
 async function cutBack(surveys: Surveys): Promise<void> {
-  for (let premature = firstPrematureStep(stepsOf(surveys)); premature !== null; ) {
+  for (let premature = firstPrematureStep(stepsOf(surveys)); premature !== null;) {
     const { group, nth } = premature;
     const one = surveys.get(group) as Survey;
     const { before } = one.steps[nth];

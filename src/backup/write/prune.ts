@@ -79,7 +79,7 @@ export class Pruning {
     classify: (name: string) => "delete" | "keep" | "stop",
   ): Promise<void> {
     const { objects, signal } = this.reader;
-    for (let after = from; ; ) {
+    for (let after = from; ;) {
       const page = await objects.list(prefix, { after, limit: pageNames, signal });
       const names = page.map(({ name }) => name);
       const removed = names.filter((name) => classify(name) === "delete");

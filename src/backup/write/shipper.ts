@@ -54,7 +54,7 @@ class RecordText {
     putEntryLabel(buffer, this.filled, timeMs, entry.length);
     this.filled += entryLabelBytes;
     this.bytes += entryLabelBytes + entry.length;
-    for (let at = 0; at < entry.length; ) {
+    for (let at = 0; at < entry.length;) {
       if (this.filled === buffer.length) await this.endPart();
       const copied = entry.copy(buffer, this.filled, at);
       this.filled += copied;
@@ -196,7 +196,7 @@ export class Shipper {
     const lateMs = scope.monotonicMs + intervalMsDefault;
     // If a restore had a dropped entry but not its verdict, it would execute that entry.
     const mayEnd = (): boolean => !replica.control.history.mayBeDropped(lastIndex);
-    for (let work = 0; lastIndex < to && (text.bytes < recordBytesMax || !mayEnd()); ) {
+    for (let work = 0; lastIndex < to && (text.bytes < recordBytesMax || !mayEnd());) {
       const next = await this.source.read(lastIndex + 1, logDigest, sessions);
       obstacle = next === null ? "gap" : await this.admit(next, sessions);
       if (next === null || obstacle !== null) break;

@@ -18,7 +18,7 @@ export async function compare(
   let most = 0;
   let previous = 0;
   try {
-    for (let stalls = 0; stalls < stallsMax; ) {
+    for (let stalls = 0; stalls < stallsMax;) {
       const comparison = await client.compareReplicas();
       if (comparison.isDone) return comparison;
       const sum = (name: "scanned" | "keys"): number =>

@@ -235,7 +235,7 @@ export class Lockout {
       return done;
     };
     const { serial } = await step(0);
-    for (let isDone = false; !isDone; ) ({ isDone } = await step(serial + 1));
+    for (let isDone = false; !isDone;) ({ isDone } = await step(serial + 1));
   }
 
   /** @throws LOCKOUT_REFUSED if a node has started with a leaked KEK in the meantime. */

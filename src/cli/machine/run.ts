@@ -97,7 +97,7 @@ export class MachineRun {
       else if (node.refusal !== null) await this.runWithoutNode(node.refusal);
       else await member.awaitMajority();
     });
-    for (let reported = ""; ; ) {
+    for (let reported = ""; ;) {
       await member
         .persist(() => this.tick())
         .catch((error) => {

@@ -32,7 +32,7 @@ test("busy: the worker contacts etcd while the main thread is computing", {
   onTestFinished(() => signer.close());
   signer.standFor({ livenessKey: "liveness", syncedKey: "synced", createRevision: 1, endpoints });
   await until(() => {
-    for (const endMs = performance.now() + 30; performance.now() < endMs; );
+    for (const endMs = performance.now() + 30; performance.now() < endMs;);
     return isContacted;
   });
 });

@@ -124,7 +124,7 @@ function lastStep(state: SlotState, lost: number, orphans: SlotTable): RowChange
  */
 async function changeAll(sides: readonly Side[], changesOf: (state: SlotState) => RowChange[]) {
   for (const side of sides)
-    for (let changes = changesOf(await side.state()); changes.length > 0; ) {
+    for (let changes = changesOf(await side.state()); changes.length > 0;) {
       await side.change(changes);
       changes = changesOf(await side.state());
     }

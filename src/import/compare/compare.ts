@@ -58,7 +58,7 @@ class KeySet {
 
   has(place: KeyPlace): boolean {
     const hash = KeySet.hashOf(place);
-    for (let low = 0, high = this.size; low < high; ) {
+    for (let low = 0, high = this.size; low < high;) {
       const middle = (low + high) >>> 1;
       if (this.hashes[middle] === hash) return true;
       if (this.hashes[middle] < hash) low = middle + 1;

@@ -39,7 +39,7 @@ const nested = ["index_definition", "index", "algorithm", "vector_params"];
 
 function propertiesOf(reply: Value | undefined, found = new Map<string, Value>()): Properties {
   const items = listOf(reply);
-  for (let at = 0; at < items.length; ) {
+  for (let at = 0; at < items.length;) {
     const name = textOf(items[at++]).toLowerCase();
     const flag = fieldFlags.find((each) => each.toLowerCase() === name.replaceAll("_", ""));
     // Valkey follows a flag with 0 or 1.

@@ -168,7 +168,7 @@ export class ChangesTarget {
   async write(database: number, commands: Commands, atOnce = commands.length): Promise<void> {
     const select = this.selecting(database);
     await this.requireDatabases([select]);
-    for (let at = 0, count = atOnce; at < commands.length; ) {
+    for (let at = 0, count = atOnce; at < commands.length;) {
       const sent = [select, ...commands.slice(at, at + count)];
       const outcome = await this.transact(sent, this.record);
       const isRefused = outcome instanceof ReplyError;

@@ -68,7 +68,7 @@ async function restoreAll(target: RedisClient, all: readonly Timed[]): Promise<v
 }
 
 async function restoreFields(target: RedisClient, hashes: readonly Buffer[]): Promise<void> {
-  for (let open = hashes.map((key) => ({ key, cursor: "0" })); open.length > 0; ) {
+  for (let open = hashes.map((key) => ({ key, cursor: "0" })); open.length > 0;) {
     const options = ["COUNT", String(pageFields), "NOVALUES"];
     const scans = open.map(({ key, cursor }) => ["HSCAN", key, cursor, ...options]);
     const pages = (await read(target, scans)).map((reply, n) => {

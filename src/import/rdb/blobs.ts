@@ -61,7 +61,7 @@ export async function readSourceBlob(
   await input.read((reader) => reader.long());
   const items: ModuleItem[] = [];
   const pieces: Piece[] = [];
-  for (let offset = 0; ; ) {
+  for (let offset = 0; ;) {
     const opcode = await input.read(countOf);
     if (opcode === itemOpcode.end) break;
     const item =

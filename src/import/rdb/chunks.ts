@@ -116,7 +116,7 @@ async function* timedPieces(input: RdbInput, layout: TimedLayout): AsyncGenerato
     return need(step(reader, found) ? found : null);
   };
   if (count < 0) throw corrupted("a value is invalid");
-  for (let left = count; left > 0; ) {
+  for (let left = count; left > 0;) {
     const steps = await input.readMany(Math.min(left, itemsMax / 2), itemBytesMax, read);
     left -= steps.length;
     const words = steps.flatMap(({ values }) => values);
@@ -133,7 +133,7 @@ export async function* chunksOf(input: RdbInput, { type, version }: Typed): Asyn
   const layout = timedLayoutOf(type, version);
   if (layout !== null) return yield* timedPieces(input, layout);
   const [kind, isCounted, step] = plans[type];
-  for (let left = isCounted ? await input.read(countOf) : 1; left > 0; ) {
+  for (let left = isCounted ? await input.read(countOf) : 1; left > 0;) {
     const steps = await input.readMany(Math.min(left, itemsMax / 2), itemBytesMax, step);
     left -= steps.length;
     const words = steps.flat();

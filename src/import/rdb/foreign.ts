@@ -101,7 +101,7 @@ async function passArray(input: RdbInput): Promise<void> {
 /** Skips a count, and that many groups of `size` strings. */
 async function passStrings(input: RdbInput, size: number): Promise<void> {
   const pass = (reader: PartReader): void => skipItem(reader, string);
-  for (let left = size * (await input.read(countOf)); left > 0; )
+  for (let left = size * (await input.read(countOf)); left > 0;)
     left -= (await input.readMany(left, itemBytesMax, pass)).length;
 }
 

@@ -175,7 +175,7 @@ export class RdbInput {
     assert(bytes > 0, "a parser would be retried without new bytes");
     this.checksum();
     const parts: Buffer[] = [];
-    for (let left = bytes; left > 0; ) {
+    for (let left = bytes; left > 0;) {
       const next = await this.part();
       if (next === null) throw corrupted("it is truncated");
       parts.push(next);

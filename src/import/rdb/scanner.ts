@@ -132,7 +132,7 @@ export class RdbScanner {
     if (isWhole) await this.readHeader();
     // As in Redis, an expiry applies to the next key, whichever records come in between.
     let expireAt = 0;
-    for (let head = await input.read(headOf); head.code !== marker.end; ) {
+    for (let head = await input.read(headOf); head.code !== marker.end;) {
       expireAt = head.expireAt || expireAt;
       if (head.code >= markerMin) await this.readMarker(head.code);
       else {

@@ -63,7 +63,7 @@ function groupOf({
 }: RdbGroup<Id>): StreamGroup {
   // The rows are sorted by id.
   const rowOf = (id: Id): PendingEntry => {
-    for (let low = 0, high = rows.length; low < high; ) {
+    for (let low = 0, high = rows.length; low < high;) {
       const middle = (low + high) >>> 1;
       const row = rows[middle];
       if (row.id === id) return { ...row, deliveries: BigInt.asUintN(63, row.deliveries) };

@@ -187,7 +187,7 @@ export class ScanSession {
       await this.load();
       copied();
     }
-    for (let checkedMs = performance.now(); !(await this.finishOnRequest()); ) {
+    for (let checkedMs = performance.now(); !(await this.finishOnRequest());) {
       checkStop(report);
       await Promise.all([
         delay(copyIntervalMs),

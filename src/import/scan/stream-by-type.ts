@@ -48,7 +48,7 @@ function encodeTime(ms: number): Buffer {
 async function* pagesOf<Row extends [Buffer, ...unknown[]]>(
   read: (from: string) => Promise<Value>,
 ) {
-  for (let from = "-"; ; ) {
+  for (let from = "-"; ;) {
     const rows = (await read(from)) as unknown as Row[];
     yield rows;
     if (rows.length < pageElements) return;

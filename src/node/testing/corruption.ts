@@ -29,7 +29,7 @@ export function rotStore(disk: MemoryDisk, bytesMin = largeBytes, every = 1): vo
   let found = 0;
   for (const [path, bytes] of innerFiles(disk.contents())) {
     if (!path.endsWith(".segment")) continue;
-    for (let at = blockBytes; at + frameHeaderBytes < bytes.length; ) {
+    for (let at = blockBytes; at + frameHeaderBytes < bytes.length;) {
       const length = bytes.readUInt32BE(at);
       const put = bytes[at + frameHeaderBytes] === kindPut;
       if (put && length > bytesMin && ++found % every === 0) disk.rot(path, at + bytesMin / 2);
@@ -42,7 +42,7 @@ export function rotStore(disk: MemoryDisk, bytesMin = largeBytes, every = 1): vo
 export function* recordsOfSize(disk: MemoryDisk, valueBytes: number) {
   for (const [path, bytes] of innerFiles(disk.contents())) {
     const number = Number(/\/store\/(\d+)\.segment$/.exec(path)?.[1] ?? 0);
-    for (let at = blockBytes; number > 0 && at + frameHeaderBytes < bytes.length; ) {
+    for (let at = blockBytes; number > 0 && at + frameHeaderBytes < bytes.length;) {
       const length = bytes.readUInt32BE(at);
       if (length > valueBytes && length < valueBytes + 200)
         yield { path, number, bytes, at, length };

@@ -49,7 +49,7 @@ export class NodeXtsKey implements XtsKey {
     const key = this.#live();
     checkRange(buffer, at, length);
     checkAligned(length, position, xtsPieceBytes);
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const skip = (position + done) % xtsBlockBytes;
       const take = Math.min(length - done, xtsBlockBytes - skip);
       block.set(buffer.subarray(at + done, at + done + take), skip);

@@ -192,7 +192,7 @@ export class S3Objects implements ObjectStore {
   async oldVersions(prefix: string, options?: VersionOptions): Promise<StoredObject[]> {
     const found: StoredObject[] = [];
     const what = this.#describe("ListObjectVersions", prefix);
-    for (let markers = {}; ; ) {
+    for (let markers = {}; ;) {
       const request = { Bucket: this.#at.bucket, Prefix: this.#at.path + prefix, ...markers };
       const page = await this.#repeatable(what, options, ({ sdk, client }, abortSignal) =>
         client.send(new sdk.ListObjectVersionsCommand(request), { abortSignal }).catch((error) => {
@@ -237,7 +237,7 @@ export class S3Objects implements ObjectStore {
 
   async *#pages(prefix: string, more: object, options: CallOptions) {
     const what = this.#describe("ListObjectsV2", prefix);
-    for (let next = {}; ; ) {
+    for (let next = {}; ;) {
       const request = { Bucket: this.#at.bucket, Prefix: this.#at.path + prefix, ...more, ...next };
       const page = await this.#repeatable(what, options, ({ sdk, client }, abortSignal) =>
         client.send(new sdk.ListObjectsV2Command(request), { abortSignal }),

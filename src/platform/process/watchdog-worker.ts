@@ -156,7 +156,7 @@ function noteWakeUp(): void {
 /** Returns when the main thread has made progress. */
 function watch(seen: number): void {
   const stall = new Stall(seen);
-  for (let isStalled = true; isStalled; ) {
+  for (let isStalled = true; isStalled;) {
     const beganMs = performance.now();
     const workedMs = othersMs();
     Atomics.wait(pause, 0, 0, pollMs);

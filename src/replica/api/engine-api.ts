@@ -134,12 +134,7 @@ export interface Client {
  * run the command, or another group has to. In the last case, `error` is the reply.
  */
 export type WaitEnd =
-  | "timeout"
-  | "error"
-  | "forbidden"
-  | "closed"
-  | "moved"
-  | { readonly error: string };
+  "timeout" | "error" | "forbidden" | "closed" | "moved" | { readonly error: string };
 
 /** The command on which a client is blocked. */
 export interface WaitingCommand {

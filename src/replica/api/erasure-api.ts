@@ -25,12 +25,7 @@ interface EraseRequest {
  * `erased`: certified.
  */
 export type ErasureState =
-  | "deleting"
-  | "confirming"
-  | "deleted"
-  | "erasing"
-  | "expiring"
-  | "erased";
+  "deleting" | "confirming" | "deleted" | "erasing" | "expiring" | "erased";
 
 export interface ErasureInfo {
   readonly id: string;

@@ -12,8 +12,7 @@ import { machinesMax, majorityOf, votersMin } from "../../storage/log/etcd/membe
  * `cluster recover --lost`. A machine in one of the last three states never starts again.
  */
 type MachineState =
-  | ("init" | "join" | "salvage" | "renew" | "member")
-  | ("removed" | "superseded" | "outdated");
+  ("init" | "join" | "salvage" | "renew" | "member") | ("removed" | "superseded" | "outdated");
 
 /** See docs/formats/member-file.md. */
 export interface MemberFile {
@@ -129,13 +128,7 @@ export interface MachineStatus {
 
 /** docs/operations/machines.md explains each one. */
 export type MachineCondition =
-  | "up"
-  | "read replica"
-  | "joining"
-  | "node not ready"
-  | "node down"
-  | "not voting"
-  | "down";
+  "up" | "read replica" | "joining" | "node not ready" | "node down" | "not voting" | "down";
 
 export interface FaultTolerance {
   /** How many machines may fail now, whichever they are. */

@@ -57,8 +57,7 @@ type Call<Request, Result> = PeerCall<never, Request, Result>;
 
 /** The request may be omitted if the handler takes none. */
 type Params<Request> =
-  | [request: Request, options?: PeerCallOptions]
-  | (undefined extends Request ? [] : never);
+  [request: Request, options?: PeerCallOptions] | (undefined extends Request ? [] : never);
 
 interface RequestMessage {
   readonly name: string;

@@ -99,7 +99,7 @@ export class Encoder {
     for (let at = from; at < end; at++) ids[at - from] = frozen[at];
     order[orderFrom] = 0;
     order[orderEnd] = end - from;
-    for (let at = from; ; ) {
+    for (let at = from; ;) {
       order[orderAt] = run.bytes;
       order[orderAtMax] = Math.max(0, Math.min(full, run.room));
       const frames = many(entries.lines, entries.arena.pieces, ids, run.buffer, order);

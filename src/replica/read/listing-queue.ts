@@ -147,7 +147,7 @@ export class ListingQueue {
     };
     databases.resident.changeObservers.add(listing);
     try {
-      for (let position: ListingPosition | null | "replaced" = start; position !== null; ) {
+      for (let position: ListingPosition | null | "replaced" = start; position !== null;) {
         if (position === "replaced") return null;
         await (databases.resident.holds === "all" ? scheduler.yieldNow() : this.catchUp());
         position = await readLocally(this.reader, step(position));

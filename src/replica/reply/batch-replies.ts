@@ -168,7 +168,7 @@ export class BatchReplies implements BatchSink {
     const { clients } = this.batch as PendingBatch;
     const end = ordinal + count;
     this.place = end - 1;
-    for (let n = ordinal; n < end; ) {
+    for (let n = ordinal; n < end;) {
       const client = clients[n];
       let own = 1;
       while (n + own < end && clients[n + own] === client) own++;

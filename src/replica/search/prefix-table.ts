@@ -57,7 +57,7 @@ export class PrefixTable<T> {
   private longestMatch(buffer: Buffer, start: number, end: number): Row<T> | null {
     const { rows } = this;
     let low = 0;
-    for (let high = rows.length; low < high; ) {
+    for (let high = rows.length; low < high;) {
       const middle = (low + high) >> 1;
       if (sortsBefore(buffer, start, end, rows[middle].prefix)) high = middle;
       else low = middle + 1;

@@ -63,7 +63,7 @@ export class ScanQueue {
         if (signal.aborted) return this.resumeAll();
         const outer = activity.enterCommand(workKind.read, spec, userName);
         try {
-          for (let units = 0; units < sliceUnits && !scan.hasStopped; ) units += scan.step();
+          for (let units = 0; units < sliceUnits && !scan.hasStopped;) units += scan.step();
         } finally {
           activity.leave(outer);
         }

@@ -240,7 +240,7 @@ test("logins: a node whose repair is interrupted keeps its users", async () => {
   const { cluster, leader, follower, server } = await openGroup();
   const application = connect(server, "app");
   const outsider = connect(server);
-  for (const { last } = cluster.group; cluster.group.first <= last; ) {
+  for (const { last } = cluster.group; cluster.group.first <= last;) {
     await leader.run("incr", "n");
     await inStep([leader, follower]);
     for (const { node } of [leader, follower]) await node.checkpoint();

@@ -114,7 +114,7 @@ function order(name: string, rig: Rig): void {
       }
       const bytes = Buffer.concat(requests);
       const found = read(socket, reply.length);
-      for (let at = 0; at < bytes.length; ) {
+      for (let at = 0; at < bytes.length;) {
         const size = below(3) === 0 ? 1 + below(20) : 1 + below(30_000);
         socket.write(bytes.subarray(at, at + size));
         at += size;

@@ -219,7 +219,7 @@ export function mergeSelectors(words: readonly string[]): {
   readonly open: string | null;
 } {
   const merged: string[] = [];
-  for (let first = 0; first < words.length; ) {
+  for (let first = 0; first < words.length;) {
     let last = first;
     if (words[first].startsWith("("))
       while (last < words.length && !words[last].endsWith(")")) last++;

@@ -81,7 +81,7 @@ export class OptionReader<Options> {
    */
   read(args: Args, from: number, options: Options): Options {
     let seen = 0;
-    for (let at = from; at < args.count; ) {
+    for (let at = from; at < args.count;) {
       const rule = this.ruleAt(args, at);
       if ((seen & rule.excludedBy) !== 0) throw rule.conflict(args, at);
       if (at + rule.operands >= args.count) throw rule.incomplete(args, at);

@@ -86,7 +86,7 @@ export function withFloatArrays(text: Buffer, format: FloatFormat, budget: Budge
   let copied = 0;
   for (let at = 0; at < text.length; at = text[at] === quote ? stringEnd(text, at) : at + 1) {
     if (text[at] !== openArray || !hasOnlyNumbers(text, at, budget)) continue;
-    for (const element = new Children(text, at, budget); element.next(); ) {
+    for (const element = new Children(text, at, budget); element.next();) {
       out.add(text, copied, element.start);
       out.ascii(floatText(numberOf(text, element), format, budget));
       copied = element.end;

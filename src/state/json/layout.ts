@@ -29,7 +29,7 @@ export function writeLaidOut(out: TextBuilder, text: Buffer, layout: Layout): vo
     out.add(layout.newline);
     for (let level = 0; level < depth; level++) out.add(layout.indent);
   };
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const byte = text[at];
     at = byte === quote ? stringEnd(text, at) : at + 1;
     if (opens(byte) && closes(text[at])) at++;

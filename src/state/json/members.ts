@@ -27,7 +27,7 @@ export function keepMember(members: Member[], member: Member, budget: Budget): v
 /** The members of the object at `at`, in their order. @throws OverBudget */
 export function membersOf(text: Buffer, at: number, budget: Budget): Member[] {
   const members: Member[] = [];
-  for (const children = new Children(text, at, budget); children.next(); ) {
+  for (const children = new Children(text, at, budget); children.next();) {
     const { from, start, end } = children;
     keepMember(members, { from, start, end }, budget);
   }

@@ -39,7 +39,7 @@ export function writeMerged(
   out.byte(openObject);
   if (target !== null && text[target.start] === openObject) {
     const sorted = sortedByName(patchText, changes, budget);
-    for (const member = new Children(text, target.start, budget); member.next(); ) {
+    for (const member = new Children(text, target.start, budget); member.next();) {
       const change = findMember(patchText, sorted, text, member, budget);
       if (change === null) {
         separate();

@@ -101,7 +101,7 @@ class Search {
     } else {
       if (step.kind === "descend") this.walk(steps, n + 1, position, depth, visit);
       const next = step.kind === "descend" ? n : n + 1;
-      for (const child = new Children(text, start, budget); child.next(); )
+      for (const child = new Children(text, start, budget); child.next();)
         if (step.kind !== "filter" || this.passes(step.test, child))
           this.walk(steps, next, child, depth + 1, visit);
     }

@@ -67,7 +67,7 @@ export function depthOf(text: Buffer, budget: Budget): number {
   budget.pay(text.length * jsonPrice.scannedByte);
   let deepest = 0;
   let depth = 0;
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const byte = text[at];
     at = byte === quote ? stringEnd(text, at) : at + 1;
     if (opens(byte)) deepest = Math.max(deepest, ++depth);

@@ -123,7 +123,7 @@ export function doubleText(value: number): string {
 /** The elements of an array, or the values of an object's members. @throws OverBudget */
 export function elementsOf(text: Buffer, { start }: Range, budget: Budget): Range[] {
   const found: Range[] = [];
-  for (const children = new Children(text, start, budget); children.next(); ) {
+  for (const children = new Children(text, start, budget); children.next();) {
     budget.pay(price.kept);
     found.push({ start: children.start, end: children.end });
   }
@@ -138,7 +138,7 @@ export function numbersInto(
 ): boolean {
   if (text[start] !== openArray) return false;
   let count = 0;
-  for (let at = start + 1; at < end - 1; ) {
+  for (let at = start + 1; at < end - 1;) {
     if (count === into.length || !startsNumber(text[at])) return false;
     let to = at;
     while (to < end - 1 && text[to] !== comma) to++;

@@ -275,18 +275,4 @@ export interface StreamView extends Collection<FieldVisitor> {
  * hashes.
  */
 export type EventClass =
-  | "g"
-  | "$"
-  | "l"
-  | "s"
-  | "h"
-  | "z"
-  | "t"
-  | "x"
-  | "e"
-  | "m"
-  | "n"
-  | "d"
-  | "o"
-  | "c"
-  | "f";
+  "g" | "$" | "l" | "s" | "h" | "z" | "t" | "x" | "e" | "m" | "n" | "d" | "o" | "c" | "f";

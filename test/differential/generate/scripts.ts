@@ -110,7 +110,7 @@ export function innerCommand(args: Command): Command | null {
 export function innerCommands(args: Command): readonly Command[] | null {
   if (nameOf(args) !== "eval" || String(args[1]) !== many) return null;
   const commands: Command[] = [];
-  for (let at = valuesAt(args); at < args.length; ) {
+  for (let at = valuesAt(args); at < args.length;) {
     const next = at + 1 + Number(args[at]);
     commands.push(args.slice(at + 1, next));
     at = next;

@@ -136,7 +136,7 @@ export class Pair {
 
   /** Sends the steps in batches. @returns the first difference. */
   async play(steps: readonly Step[]): Promise<Difference | null> {
-    for (let at = 0; at < steps.length; ) {
+    for (let at = 0; at < steps.length;) {
       const first = steps[at];
       const next = steps.findIndex((step, i) => i > at && (isEvent(step) || isLapse(step)));
       const batchEnd = Math.min(at + batchMax, next < 0 ? steps.length : next);

@@ -16,7 +16,7 @@ export async function shrink<T>(
   let size = Math.ceil(items.length / 2);
   while (size > 0) {
     const before = kept.length;
-    for (let at = 0; at < kept.length; ) {
+    for (let at = 0; at < kept.length;) {
       const enough = await failing([...kept.slice(0, at), ...kept.slice(at + size)]);
       if (enough === null) at += size;
       else kept = enough;

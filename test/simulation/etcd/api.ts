@@ -47,7 +47,7 @@ interface Field {
 /** The fields of a request, in order. */
 function fieldsOf(message: Buffer): Field[] {
   const fields: Field[] = [];
-  for (const reader = new BinaryReader(message); reader.pos < reader.len; ) {
+  for (const reader = new BinaryReader(message); reader.pos < reader.len;) {
     const [field, type] = reader.tag();
     if (type === WireType.Varint)
       fields.push({ field, value: Number(reader.uint64()), data: nothing });

@@ -34,7 +34,7 @@ function wireTypeOf({ message, scalar }: DescField): WireType {
  */
 function countFields(schema: DescMessage, bytes: Uint8Array, left: number): number {
   let rest = left;
-  for (const reader = new BinaryReader(bytes); reader.pos < reader.len && --rest >= 0; ) {
+  for (const reader = new BinaryReader(bytes); reader.pos < reader.len && --rest >= 0;) {
     const [number, wireType] = reader.tag();
     const field = schema.fields.find((one) => one.number === number);
     // The decoder follows the schema regardless of the wire type.
@@ -49,7 +49,7 @@ function countFields(schema: DescMessage, bytes: Uint8Array, left: number): numb
 function countValues(bytes: Buffer, left: number): number {
   let rest = left;
   for (const sign of [",", "[", "{"].map((text) => text.charCodeAt(0)))
-    for (let at = bytes.indexOf(sign); at >= 0 && --rest >= 0; ) at = bytes.indexOf(sign, at + 1);
+    for (let at = bytes.indexOf(sign); at >= 0 && --rest >= 0;) at = bytes.indexOf(sign, at + 1);
   return rest;
 }
 

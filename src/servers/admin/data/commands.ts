@@ -76,7 +76,7 @@ class Call {
     const keyless = this.request.group ?? server.cluster?.view.groups?.own ?? 0;
     const own = this.commands.map(slotOfCommand);
     const slots = this.request.atomic ? own.fill(own.find((slot) => slot >= 0) ?? -1) : own;
-    for (let open = [...slots.keys()]; open.length > 0; ) {
+    for (let open = [...slots.keys()]; open.length > 0;) {
       const parts = Map.groupBy(open, (n) => (slots[n] < 0 ? keyless : ownerOf(server, slots[n])));
       const sent = [...parts].map(([group, part]) => this.attempt(group, part, parts.size));
       await Promise.allSettled(sent);

@@ -87,7 +87,7 @@ export class BoundedReplies {
 
   /** @param bytes - Valid only during the call. */
   feed(bytes: Buffer): void {
-    for (let at = 0; at < bytes.length; )
+    for (let at = 0; at < bytes.length;)
       at = this.missingBytes > 0 ? this.readString(bytes, at) : this.readLine(bytes, at);
   }
 

@@ -48,7 +48,7 @@ function* ranged(ask: Ask, name: string, ...options: string[]): Generator<Row> {
 }
 
 function* entries(ask: Ask): Generator<Row> {
-  for (let from = "-"; ; ) {
+  for (let from = "-"; ;) {
     const rows = (ask("xrange", from, "+", "count", stepRows) as Value[]).map(cellsOf);
     if (rows.length === 0) return;
     yield* rows;

@@ -44,7 +44,7 @@ export class Inbox implements StreamEvents {
   /** Delivers the batches among these frames at once. */
   static deliverAll(server: ServerContext, frames: readonly Buffer[]): void {
     for (const frame of frames)
-      for (let at = headBytes; at < frame.length; ) at = deliverMessage(server, frame, at);
+      for (let at = headBytes; at < frame.length;) at = deliverMessage(server, frame, at);
   }
 
   message(bytes: Buffer): void {

@@ -156,7 +156,7 @@ export function encodeDrain(unfinished: readonly Buffer[] | null): Buffer {
 /** @returns views into the message. @throws PEER_REFUSED; RangeError if it is too short. */
 export function decodeDrain(message: Buffer): Buffer[] | null {
   const words: Buffer[] = [];
-  for (let at = 1; at < message.length; ) {
+  for (let at = 1; at < message.length;) {
     const end = at + 4 + message.readUInt32BE(at);
     if (end > message.length) throw refused("commands");
     words.push(message.subarray(at + 4, end));

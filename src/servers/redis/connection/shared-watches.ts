@@ -88,7 +88,7 @@ export class SharedWatches {
     this.count = watches.length;
     do {
       const marks: WatchMark[] = [];
-      for (let bytes = 0; from + marks.length < watches.length && bytes < messageBytesMax; ) {
+      for (let bytes = 0; from + marks.length < watches.length && bytes < messageBytesMax;) {
         const mark = this.markOf(watches[from + marks.length]);
         marks.push(mark);
         bytes += markBytes + mark.key.length;

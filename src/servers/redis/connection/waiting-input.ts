@@ -29,7 +29,7 @@ export class WaitingInput {
   /** Copies `chunk[start, end)`. */
   add(chunk: Buffer, start: number, end: number): void {
     this.bytes += end - start;
-    for (let at = start; at < end; ) {
+    for (let at = start; at < end;) {
       if (this.blocks.length === 0 || this.end === this.blocks.at(-1)?.length) {
         this.blocks.push(Buffer.allocUnsafeSlow(Math.min(2 * this.bytes, blockBytesMax)));
         this.end = 0;

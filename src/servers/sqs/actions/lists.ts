@@ -19,7 +19,7 @@ type Names = (catalog: Catalog, after: string, countMax: number) => string[];
 export async function permittedNames(call: Call, names: Names, from: string, countMax: number) {
   const { host } = call.parts;
   const found: string[] = [];
-  for (let after = from; found.length <= countMax && !call.exchange.isClosed; ) {
+  for (let after = from; found.length <= countMax && !call.exchange.isClosed;) {
     const page = await call.look((db) => names(new Catalog(db), after, resultsMax + 1));
     found.push(...page.filter((name) => call.may(name)));
     if (page.length <= resultsMax) break;

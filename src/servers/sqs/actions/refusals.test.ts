@@ -283,7 +283,7 @@ test("lists: pages cover all queues once, and only MaxResults brings a token", {
   const whole = await sqs.ask("ListQueues", { QueueNamePrefix: "page-" });
   expect(whole).toEqual({ QueueUrls: names.slice(0, 1000).map(urlOf) });
   const found: string[] = [];
-  for (let page: Json = null; page === null || page.NextToken !== undefined; ) {
+  for (let page: Json = null; page === null || page.NextToken !== undefined;) {
     page = await sqs.ask("ListQueues", {
       QueueNamePrefix: "page",
       MaxResults: 400,

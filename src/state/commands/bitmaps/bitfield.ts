@@ -34,7 +34,7 @@ export const bitfield = defineCommand<Operations>({
     "incrby-block=INCRBY{encoding offset:integer increment:integer}}}}",
   keyFlags(args) {
     // As in Redis, an incomplete or unknown operation counts as a write.
-    for (let i = 1; i < args.count; ) {
+    for (let i = 1; i < args.count;) {
       if (args.is(i, "get") && i + 2 < args.count) i += 3;
       else if (args.is(i, "overflow") && i + 1 < args.count) i += 2;
       else return "RW access update";

@@ -179,7 +179,7 @@ export class Filter {
 /** @returns the head with all layers that `count` new items would add. @throws OverBudget */
 function planLayers(budget: Budget, filter: Filter, count: number): Buffer {
   let planned = filter.head;
-  for (let room = filter.room; room < count && isScaling(planned); ) {
+  for (let room = filter.room; room < count && isScaling(planned);) {
     // The head is copied here, and again when the layer is added.
     budget.pay(bloomPrice.newLayer + layersIn(planned) * 2 * bloomPrice.layer);
     const grown = grownHead(planned);

@@ -20,7 +20,7 @@ function sigma(share: number): number {
   let power = share;
   let factor = 1;
   let sum = share;
-  for (let before = Number.NaN; before !== sum; ) {
+  for (let before = Number.NaN; before !== sum;) {
     power *= power;
     before = sum;
     sum += power * factor;
@@ -34,7 +34,7 @@ function tau(share: number): number {
   let root = share;
   let factor = 1;
   let sum = 1 - share;
-  for (let before = Number.NaN; before !== sum; ) {
+  for (let before = Number.NaN; before !== sum;) {
     root = Math.sqrt(root);
     before = sum;
     factor *= 0.5;

@@ -29,7 +29,7 @@ function makeDense({ keyspace, db }: CommandContext, key: Buffer, value: Buffer)
 /** Such as "Z:100 v:3,1 z:5": long and short runs of zeros, and runs of a value. */
 function decoded(value: Buffer): string {
   const runs: string[] = [];
-  for (let at = headerBytes; at < value.length; ) {
+  for (let at = headerBytes; at < value.length;) {
     const first = value[at];
     const length = lengthOfRun(value, at, value.length);
     if (isValueRun(first)) runs.push(`v:${valueOfRun(first)},${length}`);

@@ -28,7 +28,7 @@ export const objkeys = defineCommand<Target>({
       mismatch: "not an object",
       write(text, object) {
         reply.array(countOf(text, object.start, budget));
-        for (const member = new Children(text, object.start, budget); member.next(); ) {
+        for (const member = new Children(text, object.start, budget); member.next();) {
           budget.pay(price.search);
           reply.bulk(stringOf(text, { start: member.from, end: member.start - 1 }));
         }

@@ -28,7 +28,7 @@ function writeValue(reply: Reply, text: Buffer, value: Range, budget: Budget): v
     const isObject = kind === "object";
     reply.array(1 + (isObject ? 2 : 1) * countOf(text, value.start, budget));
     reply.simple(isObject ? "{" : "[");
-    for (const child = new Children(text, value.start, budget); child.next(); ) {
+    for (const child = new Children(text, value.start, budget); child.next();) {
       if (isObject) writeValue(reply, text, { start: child.from, end: child.start - 1 }, budget);
       writeValue(reply, text, child, budget);
     }

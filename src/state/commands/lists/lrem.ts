@@ -44,7 +44,7 @@ export const lrem = defineCommand<Parsed>({
     list.requireChangeBudget(runs);
     list.requireRemovalBudget(found.length);
     // Remove from the end, so that the other positions stay valid. Remove neighbours together.
-    for (let n = 0; n < found.length; ) {
+    for (let n = 0; n < found.length;) {
       let run = 1;
       while (found[n + run] === found[n] - run) run++;
       n += run;

@@ -56,7 +56,7 @@ function putLiterals(
   from: number,
 ): number {
   let to = from;
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const runEnd = Math.min(at + literalsMax, end);
     output[to++] = runEnd - at - 1;
     while (at < runEnd) output[to++] = input[at++];
@@ -98,7 +98,7 @@ export function lzfCompress(
   let written = from;
   /** The literals from here to `at` have not been written yet. */
   let pending = start;
-  for (let at = start; at < end - tailBytes; ) {
+  for (let at = start; at < end - tailBytes;) {
     const triple = tripleAt(input, at);
     const slot = slotOf(triple);
     const source = dictionary[slot] - shift;

@@ -6,8 +6,7 @@ import type { IndexHandle } from "../../search/api.ts";
 import type { BitSet } from "../../search/structures/bit-set.ts";
 
 type Count =
-  | ("documents" | "ids" | "terms" | "postings" | "failures" | "cursors")
-  | ("bytes" | "vectorBytes");
+  ("documents" | "ids" | "terms" | "postings" | "failures" | "cursors") | ("bytes" | "vectorBytes");
 
 export interface IndexStatistics {
   /** For a cluster these are sums, so a term counts once for each group that has it. */

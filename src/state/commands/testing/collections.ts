@@ -381,12 +381,7 @@ export class OracleBlob extends OracleCollection implements BlobView {
 }
 
 export type OracleValue =
-  | OracleBlob
-  | OracleHash
-  | OracleSet
-  | OracleList
-  | OracleSortedSet
-  | OracleStream;
+  OracleBlob | OracleHash | OracleSet | OracleList | OracleSortedSet | OracleStream;
 
 /** A deep copy, for COPY and RENAME. */
 export function copyOf(value: OracleValue): OracleValue {

@@ -63,7 +63,7 @@ export function sortedIndexes(given: Int32Array | readonly number[], compare: Co
   const pairs = pack(prefixes);
   new BigUint64Array(pairs.buffer).sort();
   const order = unpack(pairs);
-  for (let from = nextTie(prefixes, order, 0); from + 1 < length; )
+  for (let from = nextTie(prefixes, order, 0); from + 1 < length;)
     from = nextTie(prefixes, order, sortTies(prefixes, order, from, compare));
   return order;
 }

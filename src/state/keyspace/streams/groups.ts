@@ -195,7 +195,7 @@ export class Group {
   owners(): { name: Buffer; owned: number }[] {
     const { from, count } = this.part(section.owned);
     const found: { name: Buffer; owned: number }[] = [];
-    for (let at = from, number = 0; at < from + count; ) {
+    for (let at = from, number = 0; at < from + count;) {
       this.stream.records.visit(at, 1, (key, start) => {
         number = key.readUInt32BE(start + numberBytes);
       });

@@ -138,7 +138,7 @@ export class Production {
   liveParts(): Part[] {
     const parts: Part[] = [];
     const { from, count } = this.all;
-    for (let at = from; at < from + count; ) {
+    for (let at = from; at < from + count;) {
       const part = this.partOf(this.read({ from: at, count: 1 })[0].producer, this.liveFrom);
       if (part.count > 0) parts.push(part);
       at = part.from + part.count;

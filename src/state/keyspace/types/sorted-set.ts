@@ -152,7 +152,7 @@ export class StoredSortedSet extends CollectionView implements SortedSetView {
     const removed = Math.min(count, this.length - from);
     if (removed <= 0 || !this.beginRemoval(removed, false)) return;
     if (this.isConverted)
-      for (let done = 0; done < removed; ) done += this.removeMembers(from + done, removed - done);
+      for (let done = 0; done < removed;) done += this.removeMembers(from + done, removed - done);
     this.ordered.removeAt(from, removed);
     this.endRemoval();
   }

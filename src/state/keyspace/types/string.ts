@@ -94,7 +94,7 @@ export class StoredString extends CollectionView implements StringView {
     this.visiting(({ tree }) => {
       tree.find(chunkAt(from), none, 0, 0);
       tree.walk(tree.position, tree.count, ({ prefix, value }) => {
-        for (const gap = Math.min(prefix, end); at < gap; )
+        for (const gap = Math.min(prefix, end); at < gap;)
           give(zeros, 0, Math.min(gap - at, zeros.length));
         const bytes = Math.min(prefix + value.length, end) - at;
         return bytes > 0 ? give(value.buffer, value.start + at - prefix, bytes) : at < end;

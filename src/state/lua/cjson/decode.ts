@@ -200,7 +200,7 @@ class JsonDecoder {
     const { lua, out } = this;
     const last = quoted.length - 1;
     out.begin();
-    for (let from = 1; from < last; ) {
+    for (let from = 1; from < last;) {
       const found = quoted.indexOf("\\", from);
       const to = found < 0 ? last : found;
       if (to > from) out.text(quoted.slice(from, to));

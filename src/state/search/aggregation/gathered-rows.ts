@@ -139,7 +139,7 @@ export class GatheredRows implements RowSource {
     for (const { keys, parts } of fetches.done) {
       for (const key of keys) values.set(key, null);
       for (const part of parts)
-        for (const reader = new PartReader(part, this.budget); reader.hasMore; ) {
+        for (const reader = new PartReader(part, this.budget); reader.hasMore;) {
           const [key, ...attributes] = reader.read<Value[]>();
           values.set(key as string, attributes);
         }

@@ -165,7 +165,7 @@ export class InvertedIndex {
     if (high === 0) return absent;
     const page = forward.page(doc);
     const start = forward.start(doc);
-    for (let low = 0; low < high; ) {
+    for (let low = 0; low < high;) {
       const middle = (low + high) >> 1;
       const found = page[start + 2 * middle];
       if (found === term) return start + 2 * middle;

@@ -6,12 +6,7 @@
 import { makeRoom, noteGarbage } from "../../../base/garbage.ts";
 
 type NumberArray =
-  | Uint8Array
-  | Uint16Array
-  | Int32Array
-  | Uint32Array
-  | Float32Array
-  | Float64Array;
+  Uint8Array | Uint16Array | Int32Array | Uint32Array | Float32Array | Float64Array;
 
 const lengthMin = 16;
 const growth = 1.5;

@@ -35,7 +35,7 @@ let segmenter: Intl.Segmenter | undefined;
 function* segmentsOf(run: string, budget: Budget): Generator<string> {
   // A fixed locale keeps the result independent of the node's environment.
   segmenter ??= new Intl.Segmenter("en", { granularity: "word" });
-  for (let at = 0; at < run.length; ) {
+  for (let at = 0; at < run.length;) {
     const chunk = run.slice(at, at + chunkLength);
     budget.pay(chunkUnits + chunk.length * characterUnits);
     const segments = Array.from(segmenter.segment(chunk), ({ segment }) => segment);

@@ -33,7 +33,7 @@ const groupsMax = 1000;
 async function residentsOf(channel: EtcdChannel, options: CloseOptions): Promise<string[]> {
   const { homes } = new ClusterKeys(options.root);
   const names: string[] = [];
-  for (let { key } = homes; names.length < groupsMax; ) {
+  for (let { key } = homes; names.length < groupsMax;) {
     const success = [{ kind: "get", key, end: homes.end, limit: 1, keysOnly: true } as const];
     const [first] = (await transactWithRetries(channel, options, { success })).ranges[0].found;
     if (first === undefined) break;

@@ -151,7 +151,7 @@ export class Follower {
   private async *read(from: number, to: number, watched = false): AsyncGenerator<Delivered> {
     const { tail } = this.deps;
     let limit = firstPageKeys;
-    for (let next = from; next <= to; ) {
+    for (let next = from; next <= to;) {
       const known = watched ? tail.take(next) : null;
       if (known?.value != null) {
         yield await this.deliver(next, known.revision, known.value);

@@ -47,7 +47,7 @@ export interface Frame {
 /** Returns copies of all frames of a segment. */
 export function framesOf(file: Buffer): Frame[] {
   const frames: Frame[] = [];
-  for (let at = blockBytes; at + frameHeaderBytes < file.length; ) {
+  for (let at = blockBytes; at + frameHeaderBytes < file.length;) {
     const length = file.readUInt32BE(at);
     if (length === 0) {
       at = alignUp(at + 1);

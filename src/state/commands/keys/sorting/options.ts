@@ -68,7 +68,7 @@ export function parseSort(args: Args, readonly: boolean): SortCall {
     alpha: false,
     store: null,
   };
-  for (let at = 1; at < args.count; ) {
+  for (let at = 1; at < args.count;) {
     const count = operands(args, at, readonly);
     if (count < 0 || at + count >= args.count) throw syntaxError();
     addOption(call, args, at);

@@ -53,7 +53,7 @@ function commonBytes({ length, bytes, starts, ends }: Members): number {
   let common = length === 0 ? 0 : ends[0] - starts[0];
   for (let n = 1; n < length && common > 0; n++) {
     const max = Math.min(common, ends[n] - starts[n]);
-    for (common = 0; common < max && bytes[starts[n] + common] === bytes[starts[0] + common]; )
+    for (common = 0; common < max && bytes[starts[n] + common] === bytes[starts[0] + common];)
       common++;
   }
   return common;

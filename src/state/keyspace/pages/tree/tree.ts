@@ -248,7 +248,7 @@ export class Tree extends TreeState {
   appendAll(rows: Rows): void {
     const { collection } = this;
     const element = new Element(collection.store);
-    for (let next = 0; next < rows.prefixes.length; ) {
+    for (let next = 0; next < rows.prefixes.length;) {
       readRow(rows, next++, element);
       this.add(element);
       if (!collection.isSinglePage && collection.observerOf(this) === undefined)
@@ -283,7 +283,7 @@ export class Tree extends TreeState {
   removeAll(count: number, source: ElementSource): void {
     const { collection, path, wanted } = this;
     const { key } = wanted;
-    for (let next = 0; next < count; ) {
+    for (let next = 0; next < count;) {
       source(next++, wanted);
       if (!this.find(wanted.prefix, key.buffer, key.start, key.end)) continue;
       const first = path.slot;
@@ -330,7 +330,7 @@ export class Tree extends TreeState {
 
   /** Removes up to `count` elements, starting at a position. */
   removeAt(position: number, count = 1): void {
-    for (let left = Math.min(count, this.count - position); left > 0; ) {
+    for (let left = Math.min(count, this.count - position); left > 0;) {
       this.path.toPosition(this.topId, this.count, position, false);
       const { store } = this.collection;
       const inLeaf = store.view.getUint16(store.start + countOffset) - this.path.slot;

@@ -303,7 +303,7 @@ export class Compactor {
   /** Waits as long as necessary to limit the copy rate, which may change during the wait. */
   private async throttle(work: Work, bytes: number): Promise<void> {
     await this.input.scheduler.yieldNow();
-    for (let owed = bytes; owed > 0 && !this.withdrawn(work); ) {
+    for (let owed = bytes; owed > 0 && !this.withdrawn(work);) {
       const perMs = this.rateOf(work) / 1000;
       if (!(owed / perMs >= 1)) return;
       const ms = Math.min(owed / perMs, pauseMsMax);

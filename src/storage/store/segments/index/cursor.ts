@@ -199,7 +199,7 @@ export class IndexCursor {
     onlyExpiring = false,
   ): boolean {
     const shards = this.index.shards;
-    for (let left = budget; left > 0; ) {
+    for (let left = budget; left > 0;) {
       const words = shards.words[this.shard];
       for (let at = this.start(); at < words.length; left--) {
         if (onlyExpiring && left > 0 && words[at + wordExpiry] === 0) {

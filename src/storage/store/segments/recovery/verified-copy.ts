@@ -99,7 +99,7 @@ export class VerifiedSegment {
 
   private fill(target: Uint8Array, from: number): number {
     const end = Math.min(from + target.length, this.length);
-    for (let at = from; at < end; ) {
+    for (let at = from; at < end;) {
       const piece = this.piece(Math.floor(at / pieceBytes));
       at += piece.copy(target, at - from, at % pieceBytes);
     }

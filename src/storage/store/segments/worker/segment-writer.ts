@@ -226,7 +226,7 @@ export class SegmentWriter {
   private seal(progress: RunProgress, end: number, sealer: RecordSealer): void {
     const { buffer } = progress;
     let to = progress.at;
-    for (let from = progress.taken; from < end; ) {
+    for (let from = progress.taken; from < end;) {
       const length = buffer.readUInt32BE(from);
       const next = from + frameHeaderBytes + length;
       if (to !== from) buffer.copyWithin(to, from, next);
@@ -248,7 +248,7 @@ export class SegmentWriter {
 
   /** Decrypts all frames, so that the next attempt seals them with new nonces. */
   private unseal({ buffer, at: end }: RunProgress): void {
-    for (let at = 0; at < end; ) {
+    for (let at = 0; at < end;) {
       const length = buffer.readUInt32BE(at);
       let mark = markPlain;
       if (buffer[at + frameHeaderBytes] === kindPut) {
@@ -264,7 +264,7 @@ export class SegmentWriter {
   private takeClear(progress: RunProgress, end: number): void {
     const { source, buffer } = progress;
     let to = progress.at;
-    for (let from = progress.taken; from < end; ) {
+    for (let from = progress.taken; from < end;) {
       const length = source.readUInt32BE(from);
       const bodyAt = from + frameHeaderBytes;
       if (progress.sequence !== null) setSequence(source, bodyAt, progress.sequence++);
@@ -287,7 +287,7 @@ export class SegmentWriter {
    * locations.
    */
   private enter(progress: RunProgress, first: number): void {
-    for (let at = first; at < progress.at; ) at = this.enterOne(progress, at);
+    for (let at = first; at < progress.at;) at = this.enterOne(progress, at);
   }
 
   /** @returns The end of the frame at `at`. */
