@@ -65,7 +65,7 @@ function requestTunnel(
 
 /**
  * Makes a tunnel look like a socket that is still connecting, until its request has taken it over.
- * Otherwise the TLS handshake would begin at once, and Node.js 24.24 resets a connection that has
+ * Otherwise the TLS handshake would begin at once, and Node.js resets a connection that has
  * unread data at that point, even if the data is the server's part of the handshake.
  */
 function deferHandshake(tunnel: Duplex): Duplex {

@@ -11,6 +11,7 @@ import { RemoteNode } from "../../servers/peers/remote.ts";
 import { PeerTls } from "../../servers/peers/tls.ts";
 import { S3Objects } from "../objects/s3.ts";
 import { revocationList } from "../testing/certificate.ts";
+import { passCipherList, setTlsDefault } from "../testing/tls-defaults.ts";
 import { until } from "../testing/wait.ts";
 import { GrpcConnection } from "./grpc.ts";
 import { systemHttp } from "./http.ts";
@@ -109,6 +110,7 @@ function trustImpostorByDefault(): void {
 
 describe.each(Object.entries(clients))("outgoing TLS: %s", (name, client) => {
   const old = { ...genuine, maxVersion: "TLSv1.2" } as const;
+  const weak = { ...old, ciphers: "SHA1:SHA256:SHA384" };
 
   test("only a server with a trusted certificate gets data", async () => {
     for (const server of [genuine, old]) expect(await sendsTo(client, server)).toBe(true);
@@ -118,13 +120,24 @@ describe.each(Object.entries(clients))("outgoing TLS: %s", (name, client) => {
   });
 
   test("ciphers without authenticated encryption are refused", async () => {
-    expect(await sendsTo(client, { ...old, ciphers: "SHA1:SHA256:SHA384" })).toBe(false);
+    expect(await sendsTo(client, weak)).toBe(false);
+  });
+
+  test("default ciphers that the operator has not chosen are ignored", async () => {
+    setTlsDefault("DEFAULT_CIPHERS", "ALL");
+    expect(await sendsTo(client, weak)).toBe(false);
+    vi.stubEnv("NODE_OPTIONS", "--tls-cipher-list=HIGH");
+    expect(await sendsTo(client, weak)).toBe(false);
+  });
+
+  test("--tls-cipher-list replaces the ciphers", async () => {
+    passCipherList("ALL");
+    expect(await sendsTo(client, weak)).toBe(true);
   });
 
   test("Node's options cannot enable old versions or anonymous servers", async () => {
-    const { DEFAULT_CIPHERS, DEFAULT_MIN_VERSION } = tls;
-    onTestFinished(() => void Object.assign(tls, { DEFAULT_CIPHERS, DEFAULT_MIN_VERSION }));
-    Object.assign(tls, { DEFAULT_CIPHERS: "ALL:@SECLEVEL=0", DEFAULT_MIN_VERSION: "TLSv1" });
+    passCipherList("ALL:@SECLEVEL=0");
+    setTlsDefault("DEFAULT_MIN_VERSION", "TLSv1");
     expect(await sendsTo(client, old)).toBe(true);
     expect(await sendsTo(client, { ...old, maxVersion: "TLSv1.1" })).toBe(false);
     expect(await sendsTo(client, { ...old, ciphers: "aNULL:@SECLEVEL=0" })).toBe(false);

@@ -7,7 +7,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import tls, { type ConnectionOptions } from "node:tls";
+import type { ConnectionOptions } from "node:tls";
 import {
   afterAll,
   afterEach,
@@ -23,6 +23,7 @@ import { nativeSockets } from "../../platform/net/sockets.ts";
 import { NativeTlsContext } from "../../platform/net/tls-context.ts";
 import { keyAgeMsMax } from "../../platform/net/tls-policy.ts";
 import { tlsRestrictions } from "../../platform/net/tls-restrictions.ts";
+import { passCipherList, setTlsDefault } from "../../platform/testing/tls-defaults.ts";
 import { pause, until } from "../../platform/testing/wait.ts";
 import { Acceptor } from "./accept.ts";
 import { NativeTransport } from "./native-socket.ts";
@@ -61,13 +62,6 @@ async function renew(ca: string): Promise<void> {
   (await rig.certificates.prepareReplace({ cert: issued.tlsCert, key: issued.tlsKey, ca }))();
 }
 
-/** Node's options, such as `--tls-cipher-list`, set these values. */
-function setDefault(name: string, value: string): void {
-  const before = Reflect.get(tls, name);
-  Reflect.set(tls, name, value);
-  onTestFinished(() => void Reflect.set(tls, name, before));
-}
-
 async function open(options: ConnectionOptions = {}): Promise<TlsClient> {
   const client = new TlsClient(await rig.openPlain(), options);
   await client.ready;
@@ -99,11 +93,18 @@ function negotiation(): void {
   });
 
   test("tls: versions before 1.2 are refused, even if Node's options allow them", async () => {
-    setDefault("DEFAULT_MIN_VERSION", "TLSv1");
-    setDefault("DEFAULT_CIPHERS", "ALL:@SECLEVEL=0");
+    setTlsDefault("DEFAULT_MIN_VERSION", "TLSv1");
+    passCipherList("ALL:@SECLEVEL=0");
     await restart();
     expect(await outcome({ maxVersion: "TLSv1.1" })).toBeNull();
     expect(await outcome({ maxVersion: "TLSv1.2", ciphers: "aNULL:@SECLEVEL=0" })).toBeNull();
+    expect(await outcome({ maxVersion: "TLSv1.2" })).not.toBeNull();
+  });
+
+  test("tls: default ciphers that the operator has not chosen are ignored", async () => {
+    setTlsDefault("DEFAULT_CIPHERS", "ALL");
+    await restart();
+    expect(await outcome({ maxVersion: "TLSv1.2", ciphers: "SHA1:SHA256:SHA384" })).toBeNull();
     expect(await outcome({ maxVersion: "TLSv1.2" })).not.toBeNull();
   });
 
@@ -117,7 +118,8 @@ function negotiation(): void {
     ["DEFAULT_ECDH_CURVE", "P-256", { ecdhCurve: "X25519" }],
   ])("tls: Node's %s of %s restricts clients", async (name, value, refused) => {
     expect(await outcome(refused)).not.toBeNull();
-    setDefault(name, value);
+    if (name === "DEFAULT_CIPHERS") passCipherList(value);
+    else setTlsDefault(name, value);
     await restart();
     expect(await outcome(refused)).toBeNull();
     expect(await outcome({})).not.toBeNull();

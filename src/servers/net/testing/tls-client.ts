@@ -51,7 +51,7 @@ export class TlsClient {
     this.closed = new Promise((resolve) => raw.once("close", () => setImmediate(resolve)));
     this.ready = new Promise((resolve) => {
       // The last flight waits for the write before it, which takes one turn of the event loop. An
-      // empty write would show its end too, but fails an assertion inside Node.js 24.24.
+      // empty write would show its end too, but fails an assertion inside Node.js.
       this.secure.once("secureConnect", () => setImmediate(() => setImmediate(resolve, true)));
       void this.closed.then(() => {
         this.secure.destroy();
