@@ -3,7 +3,7 @@
 # hundred MB large, so it is not a dependency of the project. Quick and silent if it is installed.
 set -eu
 cd "$(dirname -- "$0")/../examples"
-package=@huggingface/transformers@4.3.2
+package=@huggingface/transformers@4.4.0
 [ "$(cat node_modules/.installed 2>/dev/null)" = $package ] && exit 0
 echo "strongroom: installing $package" >&2
 # The only install script downloads libraries for CUDA.
