@@ -7,8 +7,8 @@ set -eu
 here=$(dirname -- "$0")
 
 PATH=$PATH:/usr/local/go/bin
-go env GOVERSION 2>/dev/null | grep -qE '^go1\.(2[1-9]|[3-9][0-9])' || {
-  echo "strongroom: the test of faults needs Go 1.21 or later" >&2
+command -v go >/dev/null 2>&1 || {
+  echo "strongroom: the test of faults needs Go 1.27 or later" >&2
   exit 3
 }
 (cd "$here/../test/faults/program" && CGO_ENABLED=0 go build -trimpath -buildvcs=false \

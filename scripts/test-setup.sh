@@ -18,7 +18,7 @@ with_go() {
   # Trades the memory of the compiler for CPU time.
   export GOGC=400
   sh scripts/etcd.sh || return 1
-  # Status 3 means that there is no suitable Go.
+  # Status 3 means that there is no Go.
   sh scripts/faults.sh --build || [ $? = 3 ]
 }
 
@@ -34,7 +34,7 @@ fail() {
 }
 
 echo "strongroom: this installs missing Debian packages on the system, as root or with sudo" >&2
-sh scripts/apt.sh gcc libc6-dev git procps redis-server redis-tools curl softhsm2 opensc openssl \
+sh scripts/apt.sh git procps redis-server redis-tools curl softhsm2 opensc openssl \
   haproxy iproute2 python3 python3-venv python3-cryptography python3-zstandard python3-redis \
   php-cli php-predis libredis-perl chromium-headless-shell nginx-light tinyproxy-bin strace || fail
 sh scripts/promtool.sh || fail

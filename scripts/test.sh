@@ -9,7 +9,7 @@ tier=$1
 shift
 results=$PWD/.test-results
 
-# The addon counts as a source, because the setup may have installed the first C compiler.
+# The addon counts as a source, because a compiler may have been installed in the meantime.
 is_quick_run_current() {
   [ -f "$results/quick.json" ] && sh scripts/build.sh &&
     [ -z "$(find ./* -name node_modules -prune -o -type f -newer "$results/began" -print)" ]
@@ -42,7 +42,7 @@ rm -f "$results/$scope".*
 export TEST_COSTS_FILE="$results/$scope.costs"
 [ -t 1 ] || export NO_COLOR=1
 {
-  sh scripts/run.sh --tool vitest run --mode "$tier" --reporter=./test/support/progress.ts \
+  vitest run --mode "$tier" --reporter=./test/support/progress.ts \
     --reporter=json --outputFile.json="$results/$scope.json" "$@"
   echo $? >"$results/$scope.status"
 } 2>&1 | tee "$results/$scope.log"

@@ -214,6 +214,7 @@ export function mayImportPackage(path: string, name: string): boolean {
 const clocksAndChance: readonly RegExp[] = [
   /\bDate\.now\b/,
   /\bnew Date\(\)/,
+  /\bTemporal\b/,
   /\bMath\.random\b/,
   /\bperformance\b\./,
   /\bprocess\.hrtime\b/,

@@ -1,5 +1,5 @@
 // Goal: a user without Go and without root gets an etcd server, or learns how to get one.
-// Method: run a copy of scripts/etcd.sh with a PATH in which Go is too old, and in which a script
+// Method: run a copy of scripts/etcd.sh with a PATH in which Go fails, and in which a script
 // stands in for apt on a machine whose package lists are empty and belong to root.
 import { spawnSync } from "node:child_process";
 import { cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
@@ -32,7 +32,7 @@ function install(programs: Record<string, string>) {
     const path = spawnSync("sh", ["-c", `command -v ${name}`], { encoding: "utf8" }).stdout;
     symlinkSync(path.trim(), join(bin, name));
   }
-  for (const [name, text] of Object.entries({ go: "echo go1.19.8", ...programs }))
+  for (const [name, text] of Object.entries({ go: "exit 1", ...programs }))
     writeFileSync(join(bin, name), `#!/bin/sh\n${text}\n`, { mode: 0o700 });
   const run = (script: string) =>
     spawnSync("sh", [script], { cwd: home, env: { PATH: bin }, encoding: "utf8" });
@@ -56,5 +56,5 @@ test("etcd: the one in PATH is used if none can be built or downloaded", () => {
 test("etcd: a failed download shows apt's error and the alternatives, and leaves nothing", () => {
   const { status, stderr, files } = install({ ...apt, "apt-get": "echo E: offline >&2; exit 100" });
   expect({ status, files }).toEqual({ status: 1, files: [] });
-  expect(stderr).toMatch(/E: offline.*etcd is missing.*Go 1\.21.*PATH/s);
+  expect(stderr).toMatch(/E: offline.*etcd is missing.*Go 1\.27.*PATH/s);
 });

@@ -15,7 +15,7 @@ export const machineErrors = {
     what: "no suitable etcd program was found",
     kept: unchanged,
     todo:
-      "in a clone, install Go 1.21 or later from https://go.dev/dl and run `sh scripts/etcd.sh`; " +
+      "in a clone, install Go 1.27 or later from https://go.dev/dl and run `sh scripts/etcd.sh`; " +
       "otherwise, use the tarball, the Debian package or the image, which contain etcd, or pass " +
       "the tarball's lib/etcd with --etcd-program",
   },

@@ -143,7 +143,7 @@ class Pkcs11Kms implements RemoteKms {
   #driver(): Pkcs11Driver {
     const driver = this.#deps.pkcs11();
     if (driver !== null) return driver;
-    const how = "a C compiler (Debian: gcc libc6-dev), then `npm run build`";
+    const how = "install GCC 14 or newer, then run `npm run build`, or install the package again";
     throw new StrongroomError("KEK_DRIVER_MISSING", `the native addon is needed: ${how}`);
   }
 
