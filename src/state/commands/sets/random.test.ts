@@ -41,7 +41,7 @@ test("sets: SPOP removes the members that it returns", async () => {
   );
 });
 
-test("sets: SRANDMEMBER changes nothing, and repeats members only for a negative count", async () => {
+test("sets: SRANDMEMBER changes nothing, and repeats only for a negative count", async () => {
   await fc.assert(
     fc.property(someMembers, fc.integer({ min: -40, max: 40 }), (members, count) => {
       const subject = new Subject();
