@@ -6,9 +6,7 @@
 /* Must match src/platform/native/native.ts, which refuses an addon of another version. */
 #define ADDON_VERSION 29
 
-static void state_free(napi_env env, void *data, void *hint) {
-  (void)env;
-  (void)hint;
+static void state_free(napi_env, void *data, void *) {
   struct state *state = data;
   for (size_t at = 0; at < state->key_count; at++) key_free(state->keys[at]);
   free(state->keys);
@@ -66,17 +64,17 @@ NAPI_MODULE_INIT() {
   };
   crc32_prepare();
   struct state *state = calloc(1, sizeof *state);
-  if (state == NULL) return NULL;
-  if (napi_set_instance_data(env, state, state_free, NULL) != napi_ok) {
+  if (state == nullptr) return nullptr;
+  if (napi_set_instance_data(env, state, state_free, nullptr) != napi_ok) {
     free(state);
-    return NULL;
+    return nullptr;
   }
   for (size_t at = 0; at < sizeof functions / sizeof functions[0]; at++)
     if (!export_function(env, exports, state, functions[at].name, functions[at].callback))
-      return NULL;
+      return nullptr;
   napi_value version;
   if (napi_create_uint32(env, ADDON_VERSION, &version) != napi_ok ||
       napi_set_named_property(env, exports, "version", version) != napi_ok)
-    return NULL;
+    return nullptr;
   return exports;
 }

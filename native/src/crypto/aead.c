@@ -49,19 +49,19 @@ napi_value aead_new(napi_env env, napi_callback_info info) {
   struct bytes secret, prefix;
   if (!call_begin(&call, env, info, 2) || !call_bytes(&call, 0, &secret) ||
       !call_bytes(&call, 1, &prefix))
-    return NULL;
+    return nullptr;
   if (secret.length != KEY_BYTES) {
     throw_range(env, "an AES-256 key has 32 bytes");
-    return NULL;
+    return nullptr;
   }
   if (prefix.length > PREFIX_BYTES_MAX) {
     throw_range(env, "AAD prefix above 256 bytes");
-    return NULL;
+    return nullptr;
   }
   struct aead_key *key = calloc(1, sizeof *key);
-  if (key == NULL) {
+  if (key == nullptr) {
     throw_plain(env, "out of memory");
-    return NULL;
+    return nullptr;
   }
   key->base.kind = KEY_AEAD;
   key->base.destroy = aead_free;
@@ -70,12 +70,12 @@ napi_value aead_new(napi_env env, napi_callback_info info) {
   key->sealer = EVP_CIPHER_CTX_new();
   key->opener = EVP_CIPHER_CTX_new();
   const EVP_CIPHER *cipher = EVP_aes_256_gcm();
-  if (key->sealer == NULL || key->opener == NULL ||
-      EVP_EncryptInit_ex(key->sealer, cipher, NULL, secret.data, NULL) != 1 ||
-      EVP_DecryptInit_ex(key->opener, cipher, NULL, secret.data, NULL) != 1) {
+  if (key->sealer == nullptr || key->opener == nullptr ||
+      EVP_EncryptInit_ex(key->sealer, cipher, nullptr, secret.data, nullptr) != 1 ||
+      EVP_DecryptInit_ex(key->opener, cipher, nullptr, secret.data, nullptr) != 1) {
     aead_free(&key->base);
     throw_plain(env, "AES-256-GCM is not available");
-    return NULL;
+    return nullptr;
   }
   return key_add(env, call.state, &key->base);
 }
@@ -94,9 +94,9 @@ static bool authenticate(struct aead_key *key, EVP_CIPHER_CTX *context, const ui
   bool joined = length <= JOINED_BYTES_MAX;
   size_t first = key->prefix_length + (joined ? length : 0);
   if (joined) memcpy(key->aad + key->prefix_length, aad, length);
-  if (first > 0 && EVP_CipherUpdate(context, NULL, &written, key->aad, (int)first) != 1)
+  if (first > 0 && EVP_CipherUpdate(context, nullptr, &written, key->aad, (int)first) != 1)
     return false;
-  return joined || EVP_CipherUpdate(context, NULL, &written, aad, (int)length) == 1;
+  return joined || EVP_CipherUpdate(context, nullptr, &written, aad, (int)length) == 1;
 }
 
 /* `source` is the plaintext: either its place in the layout or a separate buffer. */
@@ -107,7 +107,7 @@ static bool seal_from(struct aead_key *key, uint8_t *aad, size_t aad_length,
   uint8_t *text = nonce + NONCE_BYTES;
   uint8_t *tag = text + text_length;
   int written = 0;
-  if (EVP_EncryptInit_ex(context, NULL, NULL, NULL, nonce) != 1 ||
+  if (EVP_EncryptInit_ex(context, nullptr, nullptr, nullptr, nonce) != 1 ||
       !authenticate(key, context, aad, aad_length))
     return false;
   if (text_length > 0 &&
@@ -131,18 +131,18 @@ napi_value aead_seal_from(napi_env env, napi_callback_info info) {
   struct call call;
   struct bytes buffer, source;
   uint32_t at, aad, text, source_at;
-  if (!call_begin(&call, env, info, 7)) return NULL;
+  if (!call_begin(&call, env, info, 7)) return nullptr;
   struct key *key = call_key(&call, 0, KEY_AEAD);
-  if (key == NULL || !call_bytes(&call, 1, &buffer) || !call_u32(&call, 2, &at) ||
+  if (key == nullptr || !call_bytes(&call, 1, &buffer) || !call_u32(&call, 2, &at) ||
       !call_u32(&call, 3, &aad) || !call_u32(&call, 4, &text) ||
       !call_bytes(&call, 5, &source) || !call_u32(&call, 6, &source_at))
-    return NULL;
+    return nullptr;
   if (!layout_fits(buffer.length, at, aad, text) ||
       (uint64_t)source_at + text > source.length)
     throw_range(env, "sealed layout outside the buffer");
   else if (!seal_from((struct aead_key *)key, buffer.data + at, aad, source.data + source_at, text))
     throw_plain(env, "AES-256-GCM failed");
-  return NULL;
+  return nullptr;
 }
 
 /* seal(key, buffer, at, aadLength, textLength) */
@@ -150,16 +150,16 @@ napi_value aead_seal(napi_env env, napi_callback_info info) {
   struct call call;
   struct bytes buffer;
   uint32_t at, aad, text;
-  if (!call_begin(&call, env, info, 5)) return NULL;
+  if (!call_begin(&call, env, info, 5)) return nullptr;
   struct key *key = call_key(&call, 0, KEY_AEAD);
-  if (key == NULL || !call_bytes(&call, 1, &buffer) || !call_u32(&call, 2, &at) ||
+  if (key == nullptr || !call_bytes(&call, 1, &buffer) || !call_u32(&call, 2, &at) ||
       !call_u32(&call, 3, &aad) || !call_u32(&call, 4, &text))
-    return NULL;
+    return nullptr;
   if (!layout_fits(buffer.length, at, aad, text))
     throw_range(env, "sealed layout outside the buffer");
   else if (!seal_one((struct aead_key *)key, buffer.data + at, aad, text))
     throw_plain(env, "AES-256-GCM failed");
-  return NULL;
+  return nullptr;
 }
 
 /*
@@ -173,30 +173,30 @@ napi_value aead_seal_many(napi_env env, napi_callback_info info) {
   const uint32_t *rows;
   size_t length;
   uint32_t count;
-  if (!call_begin(&call, env, info, 4)) return NULL;
+  if (!call_begin(&call, env, info, 4)) return nullptr;
   struct key *key = call_key(&call, 0, KEY_AEAD);
-  if (key == NULL || !call_bytes(&call, 1, &buffer) || !call_table(&call, 2, &rows, &length) ||
+  if (key == nullptr || !call_bytes(&call, 1, &buffer) || !call_table(&call, 2, &rows, &length) ||
       !call_u32(&call, 3, &count))
-    return NULL;
+    return nullptr;
   if ((uint64_t)count * 3 > length) {
     throw_range(env, "table shorter than its count");
-    return NULL;
+    return nullptr;
   }
   const volatile uint32_t *table = rows;
   for (size_t row = 0; row < (size_t)count * 3; row += 3)
     if (!layout_fits(buffer.length, table[row], table[row + 1], table[row + 2])) {
       throw_range(env, "sealed layout outside the buffer");
-      return NULL;
+      return nullptr;
     }
   for (size_t row = 0; row < (size_t)count * 3; row += 3) {
     uint32_t at = table[row], aad = table[row + 1], text = table[row + 2];
     if (!layout_fits(buffer.length, at, aad, text) ||
         !seal_one((struct aead_key *)key, buffer.data + at, aad, text)) {
       throw_plain(env, "AES-256-GCM failed");
-      return NULL;
+      return nullptr;
     }
   }
-  return NULL;
+  return nullptr;
 }
 
 static bool open_one(struct aead_key *key, uint8_t *aad, size_t aad_length, size_t text_length) {
@@ -205,7 +205,7 @@ static bool open_one(struct aead_key *key, uint8_t *aad, size_t aad_length, size
   uint8_t *text = nonce + NONCE_BYTES;
   uint8_t *tag = text + text_length;
   int written = 0;
-  if (EVP_DecryptInit_ex(context, NULL, NULL, NULL, nonce) != 1 ||
+  if (EVP_DecryptInit_ex(context, nullptr, nullptr, nullptr, nonce) != 1 ||
       !authenticate(key, context, aad, aad_length))
     return false;
   if (text_length > 0 &&
@@ -220,15 +220,15 @@ napi_value aead_open(napi_env env, napi_callback_info info) {
   struct call call;
   struct bytes buffer;
   uint32_t at, aad, text;
-  napi_value result = NULL;
-  if (!call_begin(&call, env, info, 5)) return NULL;
+  napi_value result = nullptr;
+  if (!call_begin(&call, env, info, 5)) return nullptr;
   struct key *key = call_key(&call, 0, KEY_AEAD);
-  if (key == NULL || !call_bytes(&call, 1, &buffer) || !call_u32(&call, 2, &at) ||
+  if (key == nullptr || !call_bytes(&call, 1, &buffer) || !call_u32(&call, 2, &at) ||
       !call_u32(&call, 3, &aad) || !call_u32(&call, 4, &text))
-    return NULL;
+    return nullptr;
   if (!layout_fits(buffer.length, at, aad, text)) {
     throw_range(env, "sealed layout outside the buffer");
-    return NULL;
+    return nullptr;
   }
   bool opened = open_one((struct aead_key *)key, buffer.data + at, aad, text);
   if (!opened) memset(buffer.data + at + aad + NONCE_BYTES, 0, text);
@@ -239,9 +239,9 @@ napi_value aead_open(napi_env env, napi_callback_info info) {
 /* Integers per row of openMany: key, at, aadLength, textLength, result. */
 #define OPEN_ROW 5
 
-/* Returns the row's key if its layout fits, else NULL. */
+/* Returns the row's key if its layout fits, else null. */
 static struct aead_key *opening(struct state *state, size_t length, const uint32_t *row) {
-  if (!layout_fits(length, row[1], row[2], row[3])) return NULL;
+  if (!layout_fits(length, row[1], row[2], row[3])) return nullptr;
   return (struct aead_key *)key_named(state, row[0], KEY_AEAD);
 }
 
@@ -258,19 +258,19 @@ napi_value aead_open_many(napi_env env, napi_callback_info info) {
   uint32_t count;
   if (!call_begin(&call, env, info, 3) || !call_bytes(&call, 0, &buffer) ||
       !call_results(&call, 1, &rows, &length) || !call_u32(&call, 2, &count))
-    return NULL;
+    return nullptr;
   if ((uint64_t)count * OPEN_ROW > length) {
     throw_range(env, "table shorter than its count");
-    return NULL;
+    return nullptr;
   }
   volatile uint32_t *table = rows;
   for (int pass = 0; pass < 2; pass++)
     for (size_t at = 0; at < (size_t)count * OPEN_ROW; at += OPEN_ROW) {
       const uint32_t row[] = {table[at], table[at + 1], table[at + 2], table[at + 3]};
       struct aead_key *key = opening(call.state, buffer.length, row);
-      if (key == NULL) {
+      if (key == nullptr) {
         throw_range(env, "no such key, or a sealed layout outside the buffer");
-        return NULL;
+        return nullptr;
       }
       if (pass == 0) continue;
       uint8_t *aad = buffer.data + row[1];
@@ -278,7 +278,7 @@ napi_value aead_open_many(napi_env env, napi_callback_info info) {
       if (!opened) memset(aad + row[2] + NONCE_BYTES, 0, row[3]);
       table[at + 4] = opened;
     }
-  return NULL;
+  return nullptr;
 }
 
 /*
@@ -303,7 +303,7 @@ struct gmac {
 static void gmac_update(struct gmac *gmac, const uint8_t *data, size_t length) {
   int written = 0;
   if (length > 0 && gmac->ok)
-    gmac->ok = EVP_EncryptUpdate(gmac->context, NULL, &written, data, (int)length) == 1;
+    gmac->ok = EVP_EncryptUpdate(gmac->context, nullptr, &written, data, (int)length) == 1;
 }
 
 static void gmac_flush(struct gmac *gmac) {
@@ -328,7 +328,8 @@ static void gmac_begin(struct gmac *gmac, const struct aead_key *key, const uint
   gmac->length = 0;
   gmac->dirty = 0;
   memcpy(gmac->first_and_digest, first, NONCE_BYTES);
-  gmac->ok = EVP_EncryptInit_ex(gmac->context, NULL, NULL, NULL, gmac->first_and_digest) == 1;
+  gmac->ok =
+      EVP_EncryptInit_ex(gmac->context, nullptr, nullptr, nullptr, gmac->first_and_digest) == 1;
   gmac_add(gmac, key->aad, key->prefix_length);
 }
 
@@ -363,21 +364,21 @@ napi_value aead_derive_nonce(napi_env env, napi_callback_info info) {
   struct bytes buffer, text;
   struct gmac gmac;
   uint32_t at, aad;
-  if (!call_begin(&call, env, info, 6)) return NULL;
+  if (!call_begin(&call, env, info, 6)) return nullptr;
   struct key *key = call_key(&call, 0, KEY_AEAD);
-  struct key *mac = key == NULL ? NULL : call_key(&call, 1, KEY_MAC);
-  if (mac == NULL || !call_bytes(&call, 2, &buffer) || !call_u32(&call, 3, &at) ||
+  struct key *mac = key == nullptr ? nullptr : call_key(&call, 1, KEY_MAC);
+  if (mac == nullptr || !call_bytes(&call, 2, &buffer) || !call_u32(&call, 3, &at) ||
       !call_u32(&call, 4, &aad) || !call_bytes(&call, 5, &text))
-    return NULL;
+    return nullptr;
   if (text.length > TEXT_BYTES_MAX || !layout_fits(buffer.length, at, aad, (uint32_t)text.length)) {
     throw_range(env, "sealed layout outside the buffer");
-    return NULL;
+    return nullptr;
   }
   uint8_t *nonce = buffer.data + at + aad;
   gmac_begin(&gmac, (struct aead_key *)key, nonce);
   gmac_add_message(&gmac, buffer.data + at, aad, text.data, (uint32_t)text.length);
   if (!gmac_end(&gmac, mac, nonce)) throw_plain(env, "GMAC failed");
-  return NULL;
+  return nullptr;
 }
 
 /* deriveNonces(gmacKey, macKey, buffer, table, count). The table is read as in sealMany. */
@@ -389,12 +390,12 @@ napi_value aead_derive_nonces(napi_env env, napi_callback_info info) {
   const uint32_t *rows;
   size_t length;
   uint32_t count;
-  if (!call_begin(&call, env, info, 5)) return NULL;
+  if (!call_begin(&call, env, info, 5)) return nullptr;
   struct key *key = call_key(&call, 0, KEY_AEAD);
-  struct key *mac = key == NULL ? NULL : call_key(&call, 1, KEY_MAC);
-  if (mac == NULL || !call_bytes(&call, 2, &buffer) || !call_table(&call, 3, &rows, &length) ||
+  struct key *mac = key == nullptr ? nullptr : call_key(&call, 1, KEY_MAC);
+  if (mac == nullptr || !call_bytes(&call, 2, &buffer) || !call_table(&call, 3, &rows, &length) ||
       !call_u32(&call, 4, &count))
-    return NULL;
+    return nullptr;
   const volatile uint32_t *table = rows;
   bool fits = (uint64_t)count * 3 <= length;
   size_t end = 0;
@@ -408,7 +409,7 @@ napi_value aead_derive_nonces(napi_env env, napi_callback_info info) {
   }
   if (end > 0 && !gmac_end(&gmac, mac, derived)) {
     throw_plain(env, "GMAC failed");
-    return NULL;
+    return nullptr;
   }
   for (size_t row = 0; fits && row < end; row += 3) {
     uint32_t at = table[row], aad = table[row + 1];
@@ -416,5 +417,5 @@ napi_value aead_derive_nonces(napi_env env, napi_callback_info info) {
     if (fits) memcpy(buffer.data + at + aad, derived, DERIVED_BYTES);
   }
   if (!fits) throw_range(env, "a short table, or a sealed layout outside the buffer");
-  return NULL;
+  return nullptr;
 }

@@ -95,13 +95,13 @@ napi_value crc32_of(napi_env env, napi_callback_info info) {
   struct call call;
   struct bytes data;
   uint32_t at, length, start;
-  napi_value result = NULL;
+  napi_value result = nullptr;
   if (!call_begin(&call, env, info, 4) || !call_bytes(&call, 0, &data) ||
       !call_u32(&call, 1, &at) || !call_u32(&call, 2, &length) || !call_u32(&call, 3, &start))
-    return NULL;
+    return nullptr;
   if ((uint64_t)at + length > data.length) {
     throw_range(env, "range outside the buffer");
-    return NULL;
+    return nullptr;
   }
   napi_create_uint32(env, crc32_from(start, data.data + at, length), &result);
   return result;

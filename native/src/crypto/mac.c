@@ -27,21 +27,21 @@ static void mac_free(struct key *base) {
 napi_value mac_new(napi_env env, napi_callback_info info) {
   struct call call;
   struct bytes secret;
-  if (!call_begin(&call, env, info, 1) || !call_bytes(&call, 0, &secret)) return NULL;
+  if (!call_begin(&call, env, info, 1) || !call_bytes(&call, 0, &secret)) return nullptr;
   struct mac_key *key = calloc(1, sizeof *key);
-  EVP_MAC *hmac = EVP_MAC_fetch(NULL, OSSL_MAC_NAME_HMAC, NULL);
-  if (key != NULL && hmac != NULL) key->context = EVP_MAC_CTX_new(hmac);
+  EVP_MAC *hmac = EVP_MAC_fetch(nullptr, OSSL_MAC_NAME_HMAC, nullptr);
+  if (key != nullptr && hmac != nullptr) key->context = EVP_MAC_CTX_new(hmac);
   EVP_MAC_free(hmac);
   char digest[] = OSSL_DIGEST_NAME_SHA2_256;
   const OSSL_PARAM params[] = {OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, digest, 0),
                                OSSL_PARAM_construct_end()};
-  /* For OpenSSL, NULL is not an empty key. */
+  /* For OpenSSL, null is not an empty key. */
   const uint8_t *bytes = secret.length > 0 ? secret.data : (const uint8_t *)"";
-  if (key == NULL || key->context == NULL ||
+  if (key == nullptr || key->context == nullptr ||
       !EVP_MAC_init(key->context, bytes, secret.length, params)) {
-    if (key != NULL) mac_free(&key->base);
+    if (key != nullptr) mac_free(&key->base);
     throw_plain(env, "OpenSSL cannot create an HMAC key");
-    return NULL;
+    return nullptr;
   }
   key->base.kind = KEY_MAC;
   key->base.destroy = mac_free;
@@ -54,7 +54,7 @@ void mac_sign_into(const struct key *base, const uint8_t *data, size_t length, u
   uint8_t hash[HASH_BYTES];
   size_t written;
   /* Only a lack of memory makes these fail. A wrong MAC must never reach the disk. */
-  if (!EVP_MAC_init(context, NULL, 0, NULL) || !EVP_MAC_update(context, data, length) ||
+  if (!EVP_MAC_init(context, nullptr, 0, nullptr) || !EVP_MAC_update(context, data, length) ||
       !EVP_MAC_final(context, hash, &written, HASH_BYTES))
     napi_fatal_error("mac", NAPI_AUTO_LENGTH, "OpenSSL cannot compute an HMAC", NAPI_AUTO_LENGTH);
   memcpy(out, hash, out_length);
@@ -74,7 +74,7 @@ struct mac_call {
 /* Reads the common arguments of sign and signMany: the key, the data, and the output buffer. */
 static bool mac_begin(struct call *call, struct mac_call *mac) {
   mac->key = call_key(call, 0, KEY_MAC);
-  if (mac->key == NULL || !call_bytes(call, 1, &mac->data) || !call_bytes(call, 4, &mac->out) ||
+  if (mac->key == nullptr || !call_bytes(call, 1, &mac->data) || !call_bytes(call, 4, &mac->out) ||
       !call_u32(call, 5, &mac->out_at) || !call_u32(call, 6, &mac->out_length))
     return false;
   if (mac->out_length < 1 || mac->out_length > HASH_BYTES)
@@ -89,13 +89,13 @@ napi_value mac_sign(napi_env env, napi_callback_info info) {
   uint32_t at, length;
   if (!call_begin(&call, env, info, 7) || !mac_begin(&call, &mac) || !call_u32(&call, 2, &at) ||
       !call_u32(&call, 3, &length))
-    return NULL;
+    return nullptr;
   if (!range_fits(mac.data.length, at, length) ||
       !range_fits(mac.out.length, mac.out_at, mac.out_length))
     throw_range(env, "range outside the buffer");
   else
     mac_sign_into(mac.key, mac.data.data + at, length, mac.out.data + mac.out_at, mac.out_length);
-  return NULL;
+  return nullptr;
 }
 
 /*
@@ -110,10 +110,10 @@ napi_value mac_sign_many(napi_env env, napi_callback_info info) {
   uint32_t count;
   if (!call_begin(&call, env, info, 7) || !mac_begin(&call, &mac) ||
       !call_table(&call, 2, &rows, &row_count) || !call_u32(&call, 3, &count))
-    return NULL;
+    return nullptr;
   if ((uint64_t)count * 2 > row_count) {
     throw_range(env, "table shorter than its count");
-    return NULL;
+    return nullptr;
   }
   const volatile uint32_t *table = rows;
   bool fits = range_fits(mac.out.length, mac.out_at, (uint64_t)mac.out_length * count);
@@ -126,5 +126,5 @@ napi_value mac_sign_many(napi_env env, napi_callback_info info) {
     if (fits) mac_sign_into(mac.key, mac.data.data + at, length, out, mac.out_length);
   }
   if (!fits) throw_range(env, "range outside the buffer");
-  return NULL;
+  return nullptr;
 }

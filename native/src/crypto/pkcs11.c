@@ -69,19 +69,19 @@ static bool fails(struct job *job, enum step step, ck_ulong code) {
 }
 
 static struct module *find_module(const char *path) {
-  for (struct module *at = modules; at != NULL; at = at->next)
+  for (struct module *at = modules; at != nullptr; at = at->next)
     if (strcmp(at->path, path) == 0) return at;
   void *library = dlopen(path, RTLD_NOW | RTLD_LOCAL);
-  if (library == NULL) return NULL;
+  if (library == nullptr) return nullptr;
   ck_ulong (*get)(struct ck_function_list **);
   *(void **)&get = dlsym(library, "C_GetFunctionList");
-  struct ck_function_list *list = NULL;
-  if (get == NULL || get(&list) != CKR_OK || list == NULL || list->major < 2) {
+  struct ck_function_list *list = nullptr;
+  if (get == nullptr || get(&list) != CKR_OK || list == nullptr || list->major < 2) {
     dlclose(library);
-    return NULL;
+    return nullptr;
   }
   struct module *made = malloc(sizeof *made + strlen(path) + 1);
-  if (made == NULL) return NULL;
+  if (made == nullptr) return nullptr;
   made->list = list;
   made->next = modules;
   strcpy(made->path, path);
@@ -89,23 +89,23 @@ static struct module *find_module(const char *path) {
   return made;
 }
 
-/* Loads and initializes the library for use by several threads. Returns NULL on failure. */
+/* Loads and initializes the library for use by several threads. Returns null on failure. */
 static struct ck_function_list *load(struct job *job) {
   struct bytes *path = &job->fields[FIELD_MODULE];
   char name[4096] = {0};
-  if (path->length == 0 || path->length >= sizeof name) return fails(job, STEP_MODULE, 0), NULL;
+  if (path->length == 0 || path->length >= sizeof name) return fails(job, STEP_MODULE, 0), nullptr;
   memcpy(name, path->data, path->length);
   pthread_mutex_lock(&modules_lock);
   struct module *module = find_module(name);
   ck_ulong code = CKR_OK;
-  if (module != NULL) {
+  if (module != nullptr) {
     struct ck_initialize_args args = {.flags = CKF_OS_LOCKING_OK};
     code = CALL(module->list, CK_INITIALIZE, (void *))(&args);
   }
   pthread_mutex_unlock(&modules_lock);
-  if (module == NULL) return fails(job, STEP_MODULE, 0), NULL;
+  if (module == nullptr) return fails(job, STEP_MODULE, 0), nullptr;
   if (code != CKR_OK && code != CKR_CRYPTOKI_ALREADY_INITIALIZED)
-    return fails(job, STEP_INITIALIZE, code), NULL;
+    return fails(job, STEP_INITIALIZE, code), nullptr;
   return module->list;
 }
 
@@ -220,9 +220,9 @@ static void work(struct job *job) {
   struct ck_function_list *list = load(job);
   ck_ulong session = 0, key = 0;
   struct bytes *pin = &job->fields[FIELD_PIN];
-  if (list == NULL || !find_token(job, list)) return;
+  if (list == nullptr || !find_token(job, list)) return;
   ck_ulong code = CALL(list, CK_OPEN_SESSION, (ck_ulong, ck_ulong, void *, void *, ck_ulong *))(
-      job->slot, CKF_SERIAL_SESSION, NULL, NULL, &session);
+      job->slot, CKF_SERIAL_SESSION, nullptr, nullptr, &session);
   if (code != CKR_OK) {
     fails(job, STEP_SESSION, code);
     return;
@@ -240,7 +240,7 @@ static void work(struct job *job) {
 }
 
 static void job_free(struct job *job) {
-  if (job->request != NULL) explicit_bzero(job->request, job->request_length);
+  if (job->request != nullptr) explicit_bzero(job->request, job->request_length);
   free(job->request);
   explicit_bzero(job, sizeof *job);
   free(job);
@@ -253,7 +253,7 @@ static void restart_if_gone(struct job *job) {
     return;
   if (active > 1) return; /* finalizing would break the other calls */
   struct ck_function_list *list = load(&(struct job){.fields = {job->fields[FIELD_MODULE]}});
-  if (list != NULL) CALL(list, CK_FINALIZE, (void *))(NULL);
+  if (list != nullptr) CALL(list, CK_FINALIZE, (void *))(nullptr);
 }
 
 static void *run(void *data) {
@@ -266,21 +266,20 @@ static void *run(void *data) {
   /* This fails while the environment is shutting down. The result is not needed then. */
   if (napi_call_threadsafe_function(answer, job, napi_tsfn_nonblocking) != napi_ok) job_free(job);
   napi_release_threadsafe_function(answer, napi_tsfn_release);
-  return NULL;
+  return nullptr;
 }
 
 /* Calls JavaScript: done(step, code, output). */
-static void reply(napi_env env, napi_value done, void *context, void *data) {
-  (void)context;
+static void reply(napi_env env, napi_value done, void *, void *data) {
   struct job *job = data;
   napi_value arguments[3], self;
-  void *copy = NULL;
-  if (env != NULL && napi_get_undefined(env, &self) == napi_ok &&
+  void *copy = nullptr;
+  if (env != nullptr && napi_get_undefined(env, &self) == napi_ok &&
       napi_create_uint32(env, job->step, &arguments[0]) == napi_ok &&
       napi_create_uint32(env, (uint32_t)job->code, &arguments[1]) == napi_ok &&
       napi_create_buffer_copy(env, job->step == STEP_DONE ? job->output_length : 0, job->output,
                               &copy, &arguments[2]) == napi_ok)
-    napi_call_function(env, self, done, 3, arguments, NULL);
+    napi_call_function(env, self, done, 3, arguments, nullptr);
   job_free(job);
 }
 
@@ -307,22 +306,22 @@ napi_value pkcs11_call(napi_env env, napi_callback_info info) {
   pthread_t thread;
   if (!call_begin(&call, env, info, 3) || !call_u32(&call, 0, &operation) ||
       !call_bytes(&call, 1, &request))
-    return NULL;
-  if (operation > OPERATION_DECRYPT) return throw_range(env, "no such operation"), NULL;
+    return nullptr;
+  if (operation > OPERATION_DECRYPT) return throw_range(env, "no such operation"), nullptr;
   struct job *job = calloc(1, sizeof *job);
-  if (job != NULL) job->request = malloc(request.length + 1);
-  if (job == NULL || job->request == NULL) {
+  if (job != nullptr) job->request = malloc(request.length + 1);
+  if (job == nullptr || job->request == nullptr) {
     free(job);
-    return throw_plain(env, "out of memory"), NULL;
+    return throw_plain(env, "out of memory"), nullptr;
   }
   memcpy(job->request, request.data, request.length);
   job->request_length = request.length;
   job->operation = (enum operation)operation;
-  if (!parse(job)) return job_free(job), throw_range(env, "a request of another form"), NULL;
+  if (!parse(job)) return job_free(job), throw_range(env, "a request of another form"), nullptr;
   if (napi_create_string_utf8(env, "pkcs11", NAPI_AUTO_LENGTH, &name) != napi_ok ||
-      napi_create_threadsafe_function(env, call.argv[2], NULL, name, 0, 1, NULL, NULL, NULL, reply,
-                                      &job->answer) != napi_ok)
-    return job_free(job), throw_type(env, "a function is needed"), NULL;
+      napi_create_threadsafe_function(env, call.argv[2], nullptr, name, 0, 1, nullptr, nullptr,
+                                      nullptr, reply, &job->answer) != napi_ok)
+    return job_free(job), throw_type(env, "a function is needed"), nullptr;
   napi_threadsafe_function answer = job->answer;
   /* A token's library may need as much stack as glibc provides; musl's default is only 128 KiB. */
   pthread_attr_t attributes;
@@ -332,8 +331,8 @@ napi_value pkcs11_call(napi_env env, napi_callback_info info) {
   pthread_attr_destroy(&attributes);
   if (failed != 0) {
     napi_release_threadsafe_function(answer, napi_tsfn_release);
-    return job_free(job), throw_plain(env, "no thread for it"), NULL;
+    return job_free(job), throw_plain(env, "no thread for it"), nullptr;
   }
   pthread_detach(thread);
-  return NULL;
+  return nullptr;
 }

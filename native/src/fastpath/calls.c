@@ -49,12 +49,12 @@ static void prefetch(const struct run *run, struct command *commands, size_t cou
   }
   for (size_t n = 0; n < count; n++) {
     bool is_home = (uint32_t)slots[n][0] == commands[n].hash;
-    lines[n] = is_home ? line_at(run->cache, (uint32_t)slots[n][1]) : NULL;
-    if (lines[n] != NULL) __builtin_prefetch(lines[n]);
+    lines[n] = is_home ? line_at(run->cache, (uint32_t)slots[n][1]) : nullptr;
+    if (lines[n] != nullptr) __builtin_prefetch(lines[n]);
   }
   struct bytes memory;
   for (size_t n = 0; n < count; n++)
-    if (lines[n] != NULL && line_memory(run->cache, lines[n], &memory))
+    if (lines[n] != nullptr && line_memory(run->cache, lines[n], &memory))
       __builtin_prefetch(memory.data + KEY_BYTES);
 }
 
@@ -141,7 +141,7 @@ static size_t resident_bytes(const struct run *run, const struct command *comman
   /* A blocked client may move an element to another key. */
   require(!may_be_awaited(run, key));
   int32_t *line = entry_find(run, command->keyspace, entry_hash(run, command->keyspace, key), key);
-  if (line == NULL) {
+  if (line == nullptr) {
     require(has_option(run, OPTION_COMPLETE));
     return 0;
   }
@@ -207,21 +207,21 @@ static bool begin(struct call *call, size_t first, struct run *run) {
 
 /* The same after the three arguments of `call_entries`. */
 static bool begin_with_entries(struct call *call, struct run *run) {
-  return begin(call, 3, run) && (run->cache = call_entries(call)) != NULL;
+  return begin(call, 3, run) && (run->cache = call_entries(call)) != nullptr;
 }
 
 static napi_value finish(napi_env env, void (*work)(void *), struct run *run) {
   if (attempt(work, run) || !run->has_changed) return int_value(env, run->done);
   /* The state now belongs to no position in the log, so the node must not continue with it. */
   throw_plain(env, "the fast path abandoned a command after its first change");
-  return NULL;
+  return nullptr;
 }
 
 /* fastScan(input, shared): describes RESP commands in `scanned`. */
 napi_value fast_scan(napi_env env, napi_callback_info info) {
   struct call call;
   struct run run;
-  if (!call_begin(&call, env, info, 2) || !begin(&call, 0, &run)) return NULL;
+  if (!call_begin(&call, env, info, 2) || !begin(&call, 0, &run)) return nullptr;
   return finish(env, scan_all, &run);
 }
 
@@ -229,7 +229,7 @@ napi_value fast_scan(napi_env env, napi_callback_info info) {
 napi_value fast_read(napi_env env, napi_callback_info info) {
   struct call call;
   struct run run;
-  if (!call_begin(&call, env, info, 5) || !begin_with_entries(&call, &run)) return NULL;
+  if (!call_begin(&call, env, info, 5) || !begin_with_entries(&call, &run)) return nullptr;
   run.request->output_end = 0;
   return finish(env, execute_all, &run);
 }
@@ -238,8 +238,8 @@ napi_value fast_read(napi_env env, napi_callback_info info) {
 napi_value fast_encode(napi_env env, napi_callback_info info) {
   struct call call;
   struct run run;
-  if (!call_begin(&call, env, info, 6) || !begin_with_entries(&call, &run)) return NULL;
-  if (!call_bytes(&call, 5, &run.output)) return NULL;
+  if (!call_begin(&call, env, info, 6) || !begin_with_entries(&call, &run)) return nullptr;
+  if (!call_bytes(&call, 5, &run.output)) return nullptr;
   return finish(env, encode_all, &run);
 }
 
@@ -247,7 +247,7 @@ napi_value fast_encode(napi_env env, napi_callback_info info) {
 napi_value fast_apply(napi_env env, napi_callback_info info) {
   struct call call;
   struct run run;
-  if (!call_begin(&call, env, info, 5) || !begin_with_entries(&call, &run)) return NULL;
+  if (!call_begin(&call, env, info, 5) || !begin_with_entries(&call, &run)) return nullptr;
   run.is_logged = true;
   return finish(env, execute_all, &run);
 }

@@ -22,14 +22,14 @@ static int32_t *shard_slot(const struct run *run, uint32_t hash, size_t distance
 
 static int32_t *line_of(const struct run *run, uint32_t id) {
   int32_t *line = line_at(run->cache, id);
-  require(line != NULL);
+  require(line != nullptr);
   return line;
 }
 
 int32_t *entry_find(const struct run *run, uint32_t keyspace, uint32_t hash, struct bytes key) {
   for (size_t distance = 0;; distance++) {
     const int32_t *slot = shard_slot(run, hash, distance);
-    if (slot[1] == 0) return NULL;
+    if (slot[1] == 0) return nullptr;
     if ((uint32_t)slot[0] != hash) continue;
     int32_t *line = line_of(run, (uint32_t)slot[1]);
     if ((uint32_t)line[WORD_KEYSPACE] != keyspace) continue;
@@ -169,7 +169,7 @@ static void look_up(struct run *run) {
   const struct command *command = run->command;
   int32_t *line = entry_find(run, command->keyspace, command->hash, key_of(command));
   run->line = line;
-  run->exists = line != NULL && !has_flag(line, FLAG_DELETED) && !has_expired(run, line);
+  run->exists = line != nullptr && !has_flag(line, FLAG_DELETED) && !has_expired(run, line);
   if (run->exists) line[WORD_FLAGS] |= FLAG_USED;
 }
 
@@ -179,14 +179,14 @@ int32_t *key_find(struct run *run, uint32_t type) {
     require(type == ANY_TYPE || type_of(run->line) == type);
     return run->line;
   }
-  if (run->line == NULL) require(has_option(run, OPTION_COMPLETE));
+  if (run->line == nullptr) require(has_option(run, OPTION_COMPLETE));
   if (is_read(run->command)) {
     require(!has_option(run, OPTION_MISS_EVENTS));
   } else if (has_option(run, OPTION_EVENTS)) {
     /* A write that finds an expired key causes an event. */
-    require(run->line == NULL || !has_expired(run, run->line));
+    require(run->line == nullptr || !has_expired(run, run->line));
   }
-  return NULL;
+  return nullptr;
 }
 
 void key_find_blindly(struct run *run) {
@@ -204,7 +204,7 @@ void key_update(struct run *run, struct bytes value) {
 }
 
 void key_replace(struct run *run, uint32_t type, struct bytes value, double expire_at) {
-  if (run->line == NULL) run->line = insert(run, value.length);
+  if (run->line == nullptr) run->line = insert(run, value.length);
   else require(!has_pages(run, run->line));
   key_update(run, value);
   int32_t *line = run->line;
@@ -220,7 +220,7 @@ void key_replace(struct run *run, uint32_t type, struct bytes value, double expi
 void key_delete(struct run *run) {
   int32_t *line = run->line;
   require(!has_pages(run, line));
-  key_update(run, bytes_of(NULL, 0));
+  key_update(run, bytes_of(nullptr, 0));
   line[WORD_FLAGS] &= FLAGS_KEPT | FLAG_COUNTED_DELETED;
   line[WORD_FLAGS] |= FLAG_DELETED;
   set_line_double(line, DOUBLE_EXPIRE_AT, 0);

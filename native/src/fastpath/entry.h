@@ -35,7 +35,7 @@ static inline struct bytes entry_value(const struct run *run, const int32_t *lin
 }
 
 uint32_t entry_hash(const struct run *run, uint32_t keyspace, struct bytes key);
-/* Returns NULL if the key is not resident. Finds deleted and expired entries, too. */
+/* Returns null if the key is not resident. Finds deleted and expired entries, too. */
 int32_t *entry_find(const struct run *run, uint32_t keyspace, uint32_t hash, struct bytes key);
 bool has_pages(const struct run *run, const int32_t *line);
 
@@ -50,7 +50,7 @@ void entry_set_length(struct run *run, int32_t *line, size_t length);
 /*
  * The key of the current command. One of the two lookups must come first.
  *
- * `key_find` returns NULL if the key does not exist. It abandons the command if the key has another
+ * `key_find` returns null if the key does not exist. It abandons the command if the key has another
  * type, or may be on disk.
  */
 int32_t *key_find(struct run *run, uint32_t type);

@@ -8,7 +8,7 @@
 
 static void open_hash(struct collection *hash, struct run *run) {
   collection_open(hash, run, TYPE_HASH, KIND_COMPACT_HASH);
-  require(hash->root == NULL || !has_flag(hash->root, FLAG_TIMED));
+  require(hash->root == nullptr || !has_flag(hash->root, FLAG_TIMED));
 }
 
 static struct bytes plain_value(struct bytes value) {

@@ -38,7 +38,7 @@ static void push(struct run *run, enum side side) {
 static void pop(struct run *run, enum side side) {
   struct collection list;
   collection_open(&list, run, TYPE_LIST, KIND_LIST);
-  if (list.root == NULL) {
+  if (list.root == nullptr) {
     reply_nil(run);
     return;
   }

@@ -143,7 +143,7 @@ struct run {
   /* The current command, and its outcome so far. */
   const struct command *command;
   struct result *result;
-  /* The entry of its key, which may be a tombstone; NULL if there is none. */
+  /* The entry of its key, which may be a tombstone; null if there is none. */
   int32_t *line;
   bool exists;
   /* Once this is true, the command must not be abandoned. */

@@ -22,7 +22,7 @@ static struct element element_of(const struct collection *members, struct bytes 
 }
 
 static bool find_member(struct collection *members, struct bytes member, struct path *path) {
-  if (members->root == NULL) return false;
+  if (members->root == nullptr) return false;
   struct sort_key memory;
   struct element element = element_of(members, member, &memory);
   return tree_find(members, FIRST_TREE, element.prefix, element.key, path);

@@ -5,7 +5,7 @@
 
 void get(struct run *run) {
   const int32_t *line = key_find(run, TYPE_STRING);
-  if (line == NULL) reply_nil(run);
+  if (line == nullptr) reply_nil(run);
   else reply_bulk(run, entry_value(run, line));
 }
 
@@ -35,7 +35,7 @@ void set(struct run *run) {
   struct set_options options;
   require(read_set_options(run->command, &options));
   if (!options.only_if_absent) key_find_blindly(run);
-  else if (key_find(run, ANY_TYPE) != NULL) {
+  else if (key_find(run, ANY_TYPE) != nullptr) {
     reply_nil(run);
     return;
   }
@@ -51,8 +51,8 @@ void setex(struct run *run) {
 
 static void increment(struct run *run, int64_t addend) {
   const int32_t *line = key_find(run, TYPE_STRING);
-  int64_t sum = addend + (line == NULL ? 0 : integer_of(entry_value(run, line)));
-  double expire_at = line == NULL ? 0 : line_double(line, DOUBLE_EXPIRE_AT);
+  int64_t sum = addend + (line == nullptr ? 0 : integer_of(entry_value(run, line)));
+  double expire_at = line == nullptr ? 0 : line_double(line, DOUBLE_EXPIRE_AT);
   struct digits digits;
   key_replace(run, TYPE_STRING, format_integer(&digits, sum), expire_at);
   reply_integer(run, sum);

@@ -123,7 +123,7 @@ static bool find_code(struct command *command, uint32_t code) {
 
 bool read_logged(struct bytes input, size_t at, struct command *command) {
   command->start = at;
-  command->name = bytes_of(NULL, 0);
+  command->name = bytes_of(nullptr, 0);
   if (at + HEAD_BYTES > input.length || !find_code(command, u16_at(input, at))) return false;
   command->database = u8_at(input, at + DATABASE_AT);
   command->count = u32_at(input, at + COUNT_AT);

@@ -33,8 +33,8 @@ void collection_open(struct collection *collection, struct run *run, uint32_t ty
   collection->type = type;
   collection->root = root;
   collection->is_draft_changed = false;
-  collection->is_single_page = root == NULL || !has_pages(run, root);
-  if (root == NULL) collection->page = page_create(draft, new_kind);
+  collection->is_single_page = root == nullptr || !has_pages(run, root);
+  if (root == nullptr) collection->page = page_create(draft, new_kind);
   else if (collection->is_single_page) collection->page = page_in(run, root);
   else require(collection_length(collection) < ELEMENTS_MAX);
 }
@@ -42,7 +42,7 @@ void collection_open(struct collection *collection, struct run *run, uint32_t ty
 /* Returns the single page, which is copied to the draft before its first change. */
 static struct page *draft_of(struct collection *collection) {
   require(collection->run->is_logged);
-  if (collection->root != NULL && !collection->is_draft_changed) {
+  if (collection->root != nullptr && !collection->is_draft_changed) {
     struct bytes draft = bytes_of(collection->draft, sizeof collection->draft);
     require(collection->page.bytes.length <= FREE_VALUE_BYTES_MAX);
     collection->page = page_open(draft, copy_to(draft, 0, collection->page.bytes));
@@ -54,13 +54,13 @@ static struct page *draft_of(struct collection *collection) {
 void collection_commit(struct collection *collection) {
   const struct page *page = &collection->page;
   if (!collection->is_draft_changed) return;
-  if (collection->root == NULL) key_replace(collection->run, collection->type, page->bytes, 0);
+  if (collection->root == nullptr) key_replace(collection->run, collection->type, page->bytes, 0);
   else if (page->count == 0) key_delete(collection->run);
   else key_update(collection->run, page->bytes);
 }
 
 bool is_converted(const struct collection *collection) {
-  return collection->root != NULL && has_flag(collection->root, FLAG_RAW);
+  return collection->root != nullptr && has_flag(collection->root, FLAG_RAW);
 }
 
 static struct bytes root_of(const struct collection *collection) {
@@ -89,7 +89,7 @@ static int32_t *find_page(const struct collection *collection, uint64_t number) 
   set_u48(key, COLLECTION_BYTES, number);
   uint32_t keyspace = run->command->keyspace | PAGE_BIT;
   int32_t *line = entry_find(run, keyspace, entry_hash(run, keyspace, key), key);
-  require(line != NULL && type_of(line) == TYPE_PAGE);
+  require(line != nullptr && type_of(line) == TYPE_PAGE);
   line[WORD_FLAGS] |= FLAG_USED;
   return line;
 }

@@ -26,7 +26,7 @@ enum tree { FIRST_TREE, SECOND_TREE };
 struct collection {
   struct run *run;
   uint32_t type;
-  /* NULL if the key does not exist. The collection is then an empty single page. */
+  /* null if the key does not exist. The collection is then an empty single page. */
   int32_t *root;
   bool is_single_page;
   bool is_draft_changed;

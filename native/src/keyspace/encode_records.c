@@ -47,7 +47,7 @@ struct encoding {
   struct key *mac;
   int32_t *lines;
   size_t line_count;
-  struct bytes pieces[PIECES_MAX]; /* data is NULL until first used */
+  struct bytes pieces[PIECES_MAX]; /* data is null until first used */
   uint32_t piece_count;
   const uint32_t *ids;
   struct bytes run;
@@ -64,23 +64,23 @@ static bool call_lines(struct call *call, size_t index, struct encoding *encodin
   return true;
 }
 
-/* Returns the piece of memory with this number, or NULL with a pending exception. */
+/* Returns the piece of memory with this number, or null with a pending exception. */
 static const struct bytes *piece_of(struct encoding *encoding, uint32_t number) {
   struct bytes *piece = &encoding->pieces[number];
-  if (piece->data != NULL) return piece;
-  void *data = NULL;
+  if (piece->data != nullptr) return piece;
+  void *data = nullptr;
   if (!call_element(encoding->call, 2, number, napi_uint8_array, &data, &piece->length) ||
-      data == NULL) {
+      data == nullptr) {
     throw_type(encoding->call->env, "pieces of memory are needed");
-    return NULL;
+    return nullptr;
   }
   piece->data = data;
   return piece;
 }
 
-/* Returns the fields of an entry, or NULL if it does not exist. */
+/* Returns the fields of an entry, or null if it does not exist. */
 static int32_t *line_of(const struct encoding *encoding, uint32_t id) {
-  return id < encoding->line_count ? encoding->lines + (size_t)id * LINE_WORDS : NULL;
+  return id < encoding->line_count ? encoding->lines + (size_t)id * LINE_WORDS : nullptr;
 }
 
 static uint64_t whole(double value) {
@@ -96,7 +96,7 @@ static bool memory_of(struct encoding *encoding, const int32_t *line, struct byt
   size_t at;
   if (!line_place(line, encoding->piece_count, &number, &at)) return false;
   const struct bytes *piece = piece_of(encoding, number);
-  if (piece == NULL || at > piece->length) return false;
+  if (piece == nullptr || at > piece->length) return false;
   *out = (struct bytes){.data = piece->data + at, .length = piece->length - at};
   return true;
 }
@@ -104,12 +104,12 @@ static bool memory_of(struct encoding *encoding, const int32_t *line, struct byt
 static void ask_ahead(struct encoding *encoding, uint32_t n, uint32_t end) {
   if (n + LINES_AHEAD < end) {
     const int32_t *line = line_of(encoding, encoding->ids[n + LINES_AHEAD]);
-    if (line != NULL) __builtin_prefetch(line, 1);
+    if (line != nullptr) __builtin_prefetch(line, 1);
   }
   if (n + BODIES_AHEAD >= end) return;
   const int32_t *line = line_of(encoding, encoding->ids[n + BODIES_AHEAD]);
   struct bytes memory;
-  if (line == NULL || !memory_of(encoding, line, &memory)) return;
+  if (line == nullptr || !memory_of(encoding, line, &memory)) return;
   uint64_t held = KEY_BYTES + (uint64_t)(uint32_t)line[WORD_KEY_LENGTH] +
                   (uint32_t)line[WORD_VALUE_LENGTH];
   if (held > memory.length) held = memory.length;
@@ -172,7 +172,7 @@ static void write_frame(const struct encoding *encoding, uint8_t *frame, const i
 /* Returns false if the caller must encode this entry, or with a pending exception. */
 static bool encode_one(struct encoding *encoding, uint32_t id) {
   int32_t *line = line_of(encoding, id);
-  if (line == NULL) return false;
+  if (line == nullptr) return false;
   uint32_t flags = (uint32_t)line[WORD_FLAGS];
   if ((flags & FLAG_FROZEN) == 0) return true;
   uint32_t keyspace = (uint32_t)line[WORD_KEYSPACE];
@@ -203,26 +203,26 @@ napi_value records_encode_many(napi_env env, napi_callback_info info) {
   struct call call;
   struct encoding encoding;
   size_t id_count, order_length;
-  napi_value result = NULL;
-  if (!call_begin(&call, env, info, 6)) return NULL;
+  napi_value result = nullptr;
+  if (!call_begin(&call, env, info, 6)) return nullptr;
   encoding.call = &call;
   encoding.mac = call_key(&call, 0, KEY_MAC);
-  if (encoding.mac == NULL || !call_lines(&call, 1, &encoding) ||
+  if (encoding.mac == nullptr || !call_lines(&call, 1, &encoding) ||
       !call_table(&call, 3, &encoding.ids, &id_count) || !call_bytes(&call, 4, &encoding.run) ||
       !call_results(&call, 5, &encoding.order, &order_length))
-    return NULL;
+    return nullptr;
   if (napi_get_array_length(env, call.argv[2], &encoding.piece_count) != napi_ok) {
     throw_type(env, "an array is needed");
-    return NULL;
+    return nullptr;
   }
   if (encoding.piece_count > PIECES_MAX) encoding.piece_count = PIECES_MAX;
   uint32_t *order = encoding.order;
   if (order_length < ORDER_HEAD || order[ORDER_END] > id_count) {
     throw_range(env, "table shorter than its count");
-    return NULL;
+    return nullptr;
   }
   encoding.live_count = order_length - ORDER_HEAD;
-  for (uint32_t n = 0; n < encoding.piece_count; n++) encoding.pieces[n].data = NULL;
+  for (uint32_t n = 0; n < encoding.piece_count; n++) encoding.pieces[n].data = nullptr;
   uint32_t frames = 0;
   for (; order[ORDER_FROM] < order[ORDER_END]; order[ORDER_FROM]++) {
     uint32_t n = order[ORDER_FROM], before = order[ORDER_AT];

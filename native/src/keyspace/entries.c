@@ -10,8 +10,8 @@ static bool is_power_of_two(size_t length) {
 static bool fetch_tables(struct call *call, struct entry_cache *cache) {
   struct table *tables = cache->tables;
   for (uint32_t n = 0; n < TABLES; n++) {
-    void *data = NULL;
-    if (!call_element(call, 0, n, napi_int32_array, &data, &tables[n].length) || data == NULL)
+    void *data = nullptr;
+    if (!call_element(call, 0, n, napi_int32_array, &data, &tables[n].length) || data == nullptr)
       return throw_type(call->env, "an array of Int32Arrays is needed");
     /* Searches wrap around with a bit mask. */
     if (n < SHARDS && !is_power_of_two(tables[n].length))
@@ -33,11 +33,11 @@ static bool fetch_pieces(struct call *call, struct entry_cache *cache) {
     return throw_type(call->env, "an array is needed");
   if (count > PIECES_MAX) count = PIECES_MAX;
   struct bytes *pieces = realloc(cache->pieces, (count + 1) * sizeof *pieces);
-  if (pieces == NULL) return throw_plain(call->env, "out of memory");
+  if (pieces == nullptr) return throw_plain(call->env, "out of memory");
   cache->pieces = pieces;
   for (uint32_t n = 0; n < count; n++) {
-    void *data = NULL;
-    if (!call_element(call, 1, n, napi_uint8_array, &data, &pieces[n].length) || data == NULL)
+    void *data = nullptr;
+    if (!call_element(call, 1, n, napi_uint8_array, &data, &pieces[n].length) || data == nullptr)
       return throw_type(call->env, "pieces of memory are needed");
     pieces[n].data = data;
   }
@@ -49,26 +49,26 @@ struct entry_cache *call_entries(struct call *call) {
   double generation;
   if (napi_get_value_double(call->env, call->argv[2], &generation) != napi_ok) {
     throw_type(call->env, "a number is needed");
-    return NULL;
+    return nullptr;
   }
   struct entry_cache *cache = call->state->entries;
-  if (cache == NULL) {
+  if (cache == nullptr) {
     cache = call->state->entries = calloc(1, sizeof *cache);
-    if (cache == NULL) {
+    if (cache == nullptr) {
       throw_plain(call->env, "out of memory");
-      return NULL;
+      return nullptr;
     }
   }
   if (cache->generation == generation) return cache;
   cache->generation = 0;
   cache->piece_count = 0;
-  if (!fetch_tables(call, cache) || !fetch_pieces(call, cache)) return NULL;
+  if (!fetch_tables(call, cache) || !fetch_pieces(call, cache)) return nullptr;
   cache->generation = generation;
   return cache;
 }
 
 void entry_cache_free(struct entry_cache *cache) {
-  if (cache == NULL) return;
+  if (cache == nullptr) return;
   free(cache->pieces);
   free(cache);
 }
@@ -94,27 +94,27 @@ uint32_t hash_of(const int32_t *secret, uint32_t tweak, const uint8_t *key, size
   return hash ^ hash >> 16;
 }
 
-/* Returns a slab by its number plus one, or NULL. */
+/* Returns a slab by its number plus one, or null. */
 static int32_t *slab_at(const struct entry_cache *cache, uint32_t number) {
-  if (number == 0 || number > cache->slab_count) return NULL;
+  if (number == 0 || number > cache->slab_count) return nullptr;
   return cache->tables[TABLE_SLABS].words + (size_t)(number - 1) * SLAB_WORDS;
 }
 
-/* Returns the head of the list of slabs with free slots in a size class, or NULL for an invalid
+/* Returns the head of the list of slabs with free slots in a size class, or null for an invalid
  * class. */
 static int32_t *head_of(const struct entry_cache *cache, const int32_t *slab, uint32_t *size) {
   uint32_t class = (uint32_t)slab[SLAB_CLASS];
   const struct table *sizes = &cache->tables[TABLE_SIZES];
   const struct table *heads = &cache->tables[TABLE_HEADS];
-  if (class >= sizes->length || class >= heads->length) return NULL;
+  if (class >= sizes->length || class >= heads->length) return nullptr;
   *size = (uint32_t)sizes->words[class];
   return heads->words + class;
 }
 
-/* Returns the memory of a slot, or NULL if it is outside all pieces. */
+/* Returns the memory of a slot, or null if it is outside all pieces. */
 static uint8_t *slot_memory(const struct entry_cache *cache, uint64_t address, uint32_t size) {
   uint64_t number = address >> PIECE_BITS, at = address & ((1u << PIECE_BITS) - 1);
-  if (number >= cache->piece_count || at + size > cache->pieces[number].length) return NULL;
+  if (number >= cache->piece_count || at + size > cache->pieces[number].length) return nullptr;
   return cache->pieces[number].data + at;
 }
 
@@ -127,9 +127,9 @@ static void unlist(struct entry_cache *cache, int32_t *head, int32_t *slab) {
   int32_t *previous = slab_at(cache, (uint32_t)slab[SLAB_PREVIOUS]);
   int32_t *next = slab_at(cache, (uint32_t)slab[SLAB_NEXT]);
   slab[SLAB_STATE] &= ~SLAB_LISTED;
-  if (previous == NULL) *head = slab[SLAB_NEXT];
+  if (previous == nullptr) *head = slab[SLAB_NEXT];
   else previous[SLAB_NEXT] = slab[SLAB_NEXT];
-  if (next != NULL) next[SLAB_PREVIOUS] = slab[SLAB_PREVIOUS];
+  if (next != nullptr) next[SLAB_PREVIOUS] = slab[SLAB_PREVIOUS];
 }
 
 static void list(struct entry_cache *cache, int32_t *head, int32_t *slab, uint32_t number) {
@@ -137,7 +137,7 @@ static void list(struct entry_cache *cache, int32_t *head, int32_t *slab, uint32
   slab[SLAB_STATE] |= SLAB_LISTED;
   slab[SLAB_PREVIOUS] = 0;
   slab[SLAB_NEXT] = *head;
-  if (next != NULL) next[SLAB_PREVIOUS] = (int32_t)number;
+  if (next != nullptr) next[SLAB_PREVIOUS] = (int32_t)number;
   *head = (int32_t)number;
 }
 
@@ -149,14 +149,14 @@ bool arena_allocate(struct entry_cache *cache, uint32_t bytes, double *address, 
   int32_t number = cache->tables[TABLE_HEADS].words[class];
   int32_t *slab = slab_at(cache, (uint32_t)number);
   uint32_t size;
-  int32_t *head = slab == NULL ? NULL : head_of(cache, slab, &size);
-  if (head == NULL || size < bytes) return false;
+  int32_t *head = slab == nullptr ? nullptr : head_of(cache, slab, &size);
+  if (head == nullptr || size < bytes) return false;
   bool reused = slab[SLAB_FREE] != 0;
   uint32_t slot = (uint32_t)(reused ? word_sum(slab[SLAB_FREE], -1) : slab[SLAB_FRESH]);
   if (slab[SLAB_SLOTS] < 0 || slot >= (uint32_t)slab[SLAB_SLOTS]) return false;
   uint64_t place = ((uint64_t)(uint32_t)(number - 1) << SLAB_BITS) + (uint64_t)slot * size;
   *memory = slot_memory(cache, place, size);
-  if (*memory == NULL) return false;
+  if (*memory == nullptr) return false;
   if (reused) memcpy(&slab[SLAB_FREE], *memory, sizeof *slab);
   else slab[SLAB_FRESH]++;
   slab[SLAB_USED] = word_sum(slab[SLAB_USED], 1);
@@ -173,13 +173,13 @@ bool arena_can_free(const struct entry_cache *cache, double address) {
   uint64_t place = (uint64_t)address;
   const int32_t *slab = slab_at(cache, (uint32_t)(place >> SLAB_BITS) + 1);
   uint32_t size;
-  if (slab == NULL || head_of(cache, slab, &size) == NULL || size == 0) return false;
+  if (slab == nullptr || head_of(cache, slab, &size) == nullptr || size == 0) return false;
   if (slab[SLAB_USED] < 1 || (slab[SLAB_STATE] & SLAB_DRAINING) != 0) return false;
   /* Arena.retire gives up a slab that becomes empty, unless it is the last one of its class. */
   bool is_last =
       slab[SLAB_STATE] == SLAB_LISTED && slab[SLAB_PREVIOUS] == 0 && slab[SLAB_NEXT] == 0;
   if (slab[SLAB_USED] == 1 && !is_last) return false;
-  return slot_memory(cache, place, sizeof *slab) != NULL;
+  return slot_memory(cache, place, sizeof *slab) != nullptr;
 }
 
 bool arena_free(struct entry_cache *cache, double address) {

@@ -89,7 +89,7 @@ struct entry_cache {
   uint32_t piece_count;
 };
 
-/* Reads the first three arguments (tables, pieces, generation). Returns NULL with a pending
+/* Reads the first three arguments (tables, pieces, generation). Returns null with a pending
  * exception. */
 struct entry_cache *call_entries(struct call *call);
 
@@ -139,9 +139,10 @@ static inline bool line_memory(const struct entry_cache *cache, const int32_t *l
   return true;
 }
 
-/* Returns the fields of an entry, or NULL if it does not exist. */
+/* Returns the fields of an entry, or null if it does not exist. */
 static inline int32_t *line_at(const struct entry_cache *cache, uint32_t id) {
-  return id < cache->line_count ? cache->tables[TABLE_LINES].words + (size_t)id * LINE_WORDS : NULL;
+  return id < cache->line_count ? cache->tables[TABLE_LINES].words + (size_t)id * LINE_WORDS
+                                : nullptr;
 }
 
 static inline struct table *shard_of(struct entry_cache *cache, uint32_t hash, size_t *home) {

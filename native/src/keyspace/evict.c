@@ -34,7 +34,7 @@ static double bytes_of(const struct entry_cache *cache) {
 static void ask_for(struct entry_cache *cache, uint32_t id) {
   for (uint32_t n = 0; n < AHEAD; n++) {
     const int32_t *line = line_at(cache, id + n);
-    if (line == NULL) return;
+    if (line == nullptr) return;
     if (line[WORD_FLAGS] == 0 || ((uint32_t)line[WORD_FLAGS] & PINNED) != 0) continue;
     size_t home;
     const struct table *shard = shard_of(cache, (uint32_t)line[WORD_HASH], &home);
@@ -91,7 +91,7 @@ static bool remove_entry(struct entry_cache *cache, int32_t *line, uint32_t id) 
 /* Examines one entry. Returns false if the caller must do it. */
 static bool look_at(struct entry_cache *cache, int32_t *order, uint32_t id) {
   int32_t *line = line_at(cache, id);
-  if (line == NULL) return false;
+  if (line == nullptr) return false;
   uint32_t flags = (uint32_t)line[WORD_FLAGS];
   if (flags == 0 || (flags & PINNED) != 0) return true;
   if ((flags & FLAG_USED) == 0 || !is_live(order, (uint32_t)line[WORD_KEYSPACE])) {
@@ -109,12 +109,12 @@ napi_value entries_evict_many(napi_env env, napi_callback_info info) {
   struct call call;
   int32_t *order;
   size_t length;
-  if (!call_begin(&call, env, info, 4) || !call_integers(&call, 3, &order, &length)) return NULL;
+  if (!call_begin(&call, env, info, 4) || !call_integers(&call, 3, &order, &length)) return nullptr;
   struct entry_cache *cache = call_entries(&call);
-  if (cache == NULL) return NULL;
+  if (cache == nullptr) return nullptr;
   if (length < ORDER_WORDS) {
     throw_range(env, "table shorter than its count");
-    return NULL;
+    return nullptr;
   }
   double limit = order[ORDER_LIMIT_HIGH] * 4294967296.0 + (uint32_t)order[ORDER_LIMIT_LOW];
   double top = count_get(cache, COUNT_TOP);
@@ -126,5 +126,5 @@ napi_value entries_evict_many(napi_env env, napi_callback_info info) {
     if (!look_at(cache, order, id)) break;
     order[ORDER_HAND] = (int32_t)id;
   }
-  return NULL;
+  return nullptr;
 }

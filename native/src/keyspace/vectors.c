@@ -49,7 +49,7 @@ napi_value vectors_dot_products(napi_env env, napi_callback_info info) {
       !call_array(&call, 1, napi_int8_array, &codes, &code_count) ||
       !call_integers(&call, 2, &rows, &row_count) || !call_u32(&call, 3, &count) ||
       !call_integers(&call, 4, &products, &product_count))
-    return NULL;
+    return nullptr;
   bool is_valid = dimensions > 0 && count <= row_count && count <= product_count;
   /* The rows are checked in advance, so the products must not overwrite them. */
   is_valid = is_valid && ((uintptr_t)(products + count) <= (uintptr_t)rows ||
@@ -61,7 +61,7 @@ napi_value vectors_dot_products(napi_env env, napi_callback_info info) {
   if (!is_valid) throw_range(env, "range outside the buffer");
   else if (CPU_HAS("avx2")) multiply_avx2(job);
   else multiply(job);
-  return NULL;
+  return nullptr;
 }
 
 struct screening {
@@ -111,12 +111,12 @@ napi_value vectors_screen_rows(napi_env env, napi_callback_info info) {
       !call_array(&call, 2, napi_float32_array, &numbers, &number_count) ||
       !call_array(&call, 3, napi_float64_array, &weights, &weight_count) ||
       !call_integers(&call, 4, &rows, &row_count))
-    return NULL;
+    return nullptr;
   size_t words = plane_words / 2, count = number_count / 2;
   if (words == 0 || plane_words % 4 != 0 || weight_count != 4 || count > row_count ||
       count > sign_words / words) {
     throw_range(env, "range outside the buffer");
-    return NULL;
+    return nullptr;
   }
   const double *weight = weights;
   struct screening job = {(uint8_t *)planes, (uint8_t *)signs, numbers,   rows,      4 * words,

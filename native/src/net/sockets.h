@@ -26,7 +26,7 @@ struct slot {
   bool listens; /* A listening socket. Readable means that connections are waiting. */
   bool stands;  /* Registered in the epoll set. */
   bool flushes; /* Watched for writing, whatever `watch` says, because ciphertext is waiting. */
-  struct tls *tls;       /* NULL without TLS. */
+  struct tls *tls;       /* null without TLS. */
   size_t reported_bytes; /* The last result of socketsTlsBytes. */
 };
 
@@ -67,10 +67,10 @@ struct sockets {
   struct wire_buffers wire;
 };
 
-/* Returns the socket set of this environment, or NULL with a pending Error. */
+/* Returns the socket set of this environment, or null with a pending Error. */
 struct sockets *call_sockets(struct call *call);
 bool slot_in_use(const struct sockets *sockets, uint32_t place);
-/* Returns the slot that argument `index` refers to, or NULL with a pending RangeError. */
+/* Returns the slot that argument `index` refers to, or null with a pending RangeError. */
 struct slot *call_slot(struct call *call, size_t index, struct sockets *sockets, uint32_t *place);
 
 /* Puts a socket into a slot, without watching it. The set owns it from then on. Returns the slot or

@@ -59,7 +59,7 @@ static void take_all(struct sockets *sockets, uint32_t found, struct received *i
         sockets->slots[place].generation != (uint32_t)(whose >> 32))
       continue;
     uint32_t events = sockets->events[n].events;
-    if (sockets->slots[place].tls != NULL) secure_take(sockets, into, place, events);
+    if (sockets->slots[place].tls != nullptr) secure_take(sockets, into, place, events);
     else take(sockets, into, place, events);
   }
 }
@@ -76,12 +76,12 @@ napi_value sockets_receive(napi_env env, napi_callback_info info) {
   uint32_t bytes_max;
   if (!call_begin(&call, env, info, 3) || !call_bytes(&call, 0, &input) ||
       !call_rows(&call, 1, &rows, &count) || !call_u32(&call, 2, &bytes_max))
-    return NULL;
+    return nullptr;
   struct sockets *sockets = call_sockets(&call);
-  if (sockets == NULL) return NULL;
+  if (sockets == nullptr) return nullptr;
   if (count == 0 || input.length < ROOM_MIN || input.length > 0x7fffffff || bytes_max == 0) {
     throw_range(env, "no room to receive");
-    return NULL;
+    return nullptr;
   }
   /* A busy tick has already queried the kernel. */
   uint32_t found = sockets->found != 0 ? sockets->found : sockets_ask(sockets);
@@ -94,7 +94,7 @@ napi_value sockets_receive(napi_env env, napi_callback_info info) {
 }
 
 static int32_t send_some(const struct slot *slot, const uint8_t *data, uint32_t length) {
-  if (slot->tls != NULL) return tls_send(slot->tls, data, length);
+  if (slot->tls != nullptr) return tls_send(slot->tls, data, length);
   if (length > SEND_BYTES_MAX) length = SEND_BYTES_MAX;
   ssize_t bytes;
   do bytes = direct_send(slot->fd, data, length, MSG_DONTWAIT | MSG_NOSIGNAL);
@@ -115,12 +115,12 @@ napi_value sockets_send_many(napi_env env, napi_callback_info info) {
   uint32_t count;
   if (!call_begin(&call, env, info, 3) || !call_rows(&call, 0, &rows, &room) ||
       !call_u32(&call, 1, &count) || !call_bytes(&call, 2, &data))
-    return NULL;
+    return nullptr;
   struct sockets *sockets = call_sockets(&call);
-  if (sockets == NULL) return NULL;
+  if (sockets == nullptr) return nullptr;
   if (count > room) {
     throw_range(env, "range outside the buffer");
-    return NULL;
+    return nullptr;
   }
   uint32_t this_call = ++sockets->send_call;
   for (size_t n = 0; n < count; n++) {
@@ -128,7 +128,7 @@ napi_value sockets_send_many(napi_env env, napi_callback_info info) {
     uint32_t place = (uint32_t)row[0], at = (uint32_t)row[1], length = (uint32_t)row[2];
     if ((uint64_t)at + length > data.length) {
       throw_range(env, "range outside the buffer");
-      return NULL;
+      return nullptr;
     }
     row[3] = -EBADF;
     if (!slot_in_use(sockets, place)) continue;
@@ -138,7 +138,7 @@ napi_value sockets_send_many(napi_env env, napi_callback_info info) {
     row[3] = send_some(slot, data.data + at, length);
     if (row[3] != (int32_t)length) slot->full_in = this_call;
   }
-  return NULL;
+  return nullptr;
 }
 
 /* socketsSend(slot, data, at, length): the number of bytes sent, or a negated errno. */
@@ -146,16 +146,16 @@ napi_value sockets_send(napi_env env, napi_callback_info info) {
   struct call call;
   struct bytes data;
   uint32_t place, at, length;
-  if (!call_begin(&call, env, info, 4)) return NULL;
+  if (!call_begin(&call, env, info, 4)) return nullptr;
   struct sockets *sockets = call_sockets(&call);
-  if (sockets == NULL) return NULL;
+  if (sockets == nullptr) return nullptr;
   struct slot *slot = call_slot(&call, 0, sockets, &place);
-  if (slot == NULL || !call_bytes(&call, 1, &data) || !call_u32(&call, 2, &at) ||
+  if (slot == nullptr || !call_bytes(&call, 1, &data) || !call_u32(&call, 2, &at) ||
       !call_u32(&call, 3, &length))
-    return NULL;
+    return nullptr;
   if ((uint64_t)at + length > data.length) {
     throw_range(env, "range outside the buffer");
-    return NULL;
+    return nullptr;
   }
   return int_value(env, send_some(slot, data.data + at, length));
 }

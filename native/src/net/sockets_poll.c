@@ -28,12 +28,13 @@ uint32_t sockets_ask(struct sockets *sockets) {
 static void call_back(struct sockets *sockets) {
   napi_env env = sockets->env;
   napi_handle_scope scope;
-  if (sockets->callback == NULL || napi_open_handle_scope(env, &scope) != napi_ok) return;
-  napi_value callback = NULL, global = NULL;
-  if (napi_get_reference_value(env, sockets->callback, &callback) == napi_ok && callback != NULL &&
-      napi_get_global(env, &global) == napi_ok &&
-      napi_make_callback(env, NULL, global, callback, 0, NULL, NULL) == napi_pending_exception) {
-    napi_value error = NULL;
+  if (sockets->callback == nullptr || napi_open_handle_scope(env, &scope) != napi_ok) return;
+  napi_value callback = nullptr, global = nullptr;
+  if (napi_get_reference_value(env, sockets->callback, &callback) == napi_ok &&
+      callback != nullptr && napi_get_global(env, &global) == napi_ok &&
+      napi_make_callback(env, nullptr, global, callback, 0, nullptr, nullptr) ==
+          napi_pending_exception) {
+    napi_value error = nullptr;
     if (napi_get_and_clear_last_exception(env, &error) == napi_ok)
       napi_fatal_exception(env, error);
   }
@@ -44,7 +45,7 @@ static void on_ready(uv_poll_t *poll, int status, int events);
 static void on_check(uv_check_t *check);
 
 /* An idle handle makes the loop poll without waiting. */
-static void on_idle(uv_idle_t *idle) { (void)idle; }
+static void on_idle(uv_idle_t *) {}
 
 static int set_polling(struct sockets *sockets, enum polling polling) {
   if (sockets->polling == polling) return 0;
@@ -68,9 +69,7 @@ static int set_polling(struct sockets *sockets, enum polling polling) {
   return 0;
 }
 
-static void on_ready(uv_poll_t *poll, int status, int events) {
-  (void)status;
-  (void)events;
+static void on_ready(uv_poll_t *poll, int, int) {
   struct sockets *sockets = poll->data;
   sockets->found = 0;
   call_back(sockets);

@@ -17,10 +17,10 @@
 
 #define SLOTS_MAX (1u << 20)
 
-/* Returns the socket set of this environment, or NULL with a pending Error. */
+/* Returns the socket set of this environment, or null with a pending Error. */
 struct sockets *call_sockets(struct call *call) {
   struct sockets *sockets = call->state->sockets;
-  if (sockets == NULL) throw_plain(call->env, "sockets are not open");
+  if (sockets == nullptr) throw_plain(call->env, "sockets are not open");
   return sockets;
 }
 
@@ -29,10 +29,10 @@ bool slot_in_use(const struct sockets *sockets, uint32_t place) {
 }
 
 struct slot *call_slot(struct call *call, size_t index, struct sockets *sockets, uint32_t *place) {
-  if (!call_u32(call, index, place)) return NULL;
+  if (!call_u32(call, index, place)) return nullptr;
   if (!slot_in_use(sockets, *place)) {
     throw_range(call->env, "no such socket");
-    return NULL;
+    return nullptr;
   }
   return &sockets->slots[*place];
 }
@@ -42,16 +42,15 @@ static void after_close(struct sockets *sockets) {
   BIO_meth_free(sockets->wire.method);
   free(sockets->slots);
   free(sockets);
-  if (hook != NULL) napi_remove_async_cleanup_hook(hook);
+  if (hook != nullptr) napi_remove_async_cleanup_hook(hook);
 }
 
 /* Runs when the environment shuts down. JavaScript must no longer run. */
-static void tear_down(napi_async_cleanup_hook_handle hook, void *data) {
-  (void)hook;
+static void tear_down(napi_async_cleanup_hook_handle, void *data) {
   struct state *state = data;
   struct sockets *sockets = state->sockets;
-  state->sockets = NULL;
-  sockets->callback = NULL; /* The environment frees it. */
+  state->sockets = nullptr;
+  sockets->callback = nullptr; /* The environment frees it. */
   for (uint32_t place = 0; place < sockets->slot_count; place++) {
     tls_close(sockets->slots[place].tls, false);
     if (sockets->slots[place].fd >= 0) close(sockets->slots[place].fd);
@@ -62,7 +61,7 @@ static void tear_down(napi_async_cleanup_hook_handle hook, void *data) {
 }
 
 static bool open_set(struct call *call, struct sockets *sockets) {
-  uv_loop_t *loop = NULL;
+  uv_loop_t *loop = nullptr;
   sockets->env = call->env;
   if (napi_get_uv_event_loop(call->env, &loop) != napi_ok)
     return throw_plain(call->env, "there is no event loop");
@@ -87,37 +86,37 @@ static bool open_set(struct call *call, struct sockets *sockets) {
 napi_value sockets_open(napi_env env, napi_callback_info info) {
   struct call call;
   napi_valuetype type;
-  if (!call_begin(&call, env, info, 1)) return NULL;
+  if (!call_begin(&call, env, info, 1)) return nullptr;
   if (napi_typeof(env, call.argv[0], &type) != napi_ok || type != napi_function) {
     throw_type(env, "a function is needed");
-    return NULL;
+    return nullptr;
   }
-  if (call.state->sockets != NULL) {
+  if (call.state->sockets != nullptr) {
     throw_plain(env, "sockets are open already");
-    return NULL;
+    return nullptr;
   }
   struct sockets *sockets = calloc(1, sizeof *sockets);
-  if (sockets == NULL) {
+  if (sockets == nullptr) {
     throw_plain(env, "out of memory");
-    return NULL;
+    return nullptr;
   }
   if (!open_set(&call, sockets)) {
     free(sockets);
-    return NULL;
+    return nullptr;
   }
   call.state->sockets = sockets;
   /* Without the hook the thread would end with an open poll handle, which matters only in a worker.
    */
   if (napi_add_async_cleanup_hook(env, tear_down, call.state, &sockets->hook) != napi_ok)
-    sockets->hook = NULL;
-  return NULL;
+    sockets->hook = nullptr;
+  return nullptr;
 }
 
 static bool grow(struct sockets *sockets) {
   uint32_t count = sockets->slot_count == 0 ? 64 : sockets->slot_count * 2;
   if (count > SLOTS_MAX) return false;
   struct slot *slots = realloc(sockets->slots, count * sizeof *slots);
-  if (slots == NULL) return false;
+  if (slots == nullptr) return false;
   for (uint32_t place = sockets->slot_count; place < count; place++)
     slots[place] = (struct slot){.fd = -1, .next_free = place + 1};
   sockets->first_free = sockets->slot_count;
@@ -171,14 +170,14 @@ int64_t sockets_put(struct sockets *sockets, int fd) {
 napi_value sockets_watch(napi_env env, napi_callback_info info) {
   struct call call;
   uint32_t place, watch;
-  if (!call_begin(&call, env, info, 2)) return NULL;
+  if (!call_begin(&call, env, info, 2)) return nullptr;
   struct sockets *sockets = call_sockets(&call);
-  if (sockets == NULL || call_slot(&call, 0, sockets, &place) == NULL ||
+  if (sockets == nullptr || call_slot(&call, 0, sockets, &place) == nullptr ||
       !call_u32(&call, 1, &watch))
-    return NULL;
+    return nullptr;
   if (watch > (WATCH_READ | WATCH_WRITE)) {
     throw_range(env, "nothing that can be watched");
-    return NULL;
+    return nullptr;
   }
   return int_value(env, set_watch(sockets, place, watch));
 }
@@ -187,14 +186,14 @@ napi_value sockets_watch(napi_env env, napi_callback_info info) {
 napi_value sockets_shutdown(napi_env env, napi_callback_info info) {
   struct call call;
   uint32_t place;
-  if (!call_begin(&call, env, info, 1)) return NULL;
+  if (!call_begin(&call, env, info, 1)) return nullptr;
   struct sockets *sockets = call_sockets(&call);
-  if (sockets == NULL) return NULL;
+  if (sockets == nullptr) return nullptr;
   struct slot *slot = call_slot(&call, 0, sockets, &place);
-  if (slot == NULL) return NULL;
+  if (slot == nullptr) return nullptr;
   tls_shutdown(slot->tls);
   shutdown(slot->fd, SHUT_WR);
-  return NULL;
+  return nullptr;
 }
 
 /* socketsClose(slot, orderly): closes a socket. `orderly` shuts the stream down after the data
@@ -202,14 +201,14 @@ napi_value sockets_shutdown(napi_env env, napi_callback_info info) {
 napi_value sockets_close(napi_env env, napi_callback_info info) {
   struct call call;
   uint32_t place, orderly;
-  if (!call_begin(&call, env, info, 2)) return NULL;
+  if (!call_begin(&call, env, info, 2)) return nullptr;
   struct sockets *sockets = call_sockets(&call);
-  if (sockets == NULL) return NULL;
+  if (sockets == nullptr) return nullptr;
   struct slot *slot = call_slot(&call, 0, sockets, &place);
-  if (slot == NULL || !call_u32(&call, 1, &orderly)) return NULL;
-  if (slot->stands) epoll_ctl(sockets->epoll, EPOLL_CTL_DEL, slot->fd, NULL);
+  if (slot == nullptr || !call_u32(&call, 1, &orderly)) return nullptr;
+  if (slot->stands) epoll_ctl(sockets->epoll, EPOLL_CTL_DEL, slot->fd, nullptr);
   tls_close(slot->tls, orderly != 0);
-  slot->tls = NULL;
+  slot->tls = nullptr;
   if (orderly != 0) shutdown(slot->fd, SHUT_WR);
   close(slot->fd);
   slot->fd = -1;
@@ -218,16 +217,16 @@ napi_value sockets_close(napi_env env, napi_callback_info info) {
   sockets->first_free = place;
   while (sockets->top > 0 && sockets->slots[sockets->top - 1].fd < 0) sockets->top--;
   if (--sockets->used == 0) turns_want(sockets, false);
-  return NULL;
+  return nullptr;
 }
 
 /* socketsDescriptor(slot): the descriptor, for display only. */
 napi_value sockets_descriptor(napi_env env, napi_callback_info info) {
   struct call call;
   uint32_t place;
-  if (!call_begin(&call, env, info, 1)) return NULL;
+  if (!call_begin(&call, env, info, 1)) return nullptr;
   struct sockets *sockets = call_sockets(&call);
-  if (sockets == NULL) return NULL;
+  if (sockets == nullptr) return nullptr;
   struct slot *slot = call_slot(&call, 0, sockets, &place);
-  return slot == NULL ? NULL : int_value(env, slot->fd);
+  return slot == nullptr ? nullptr : int_value(env, slot->fd);
 }

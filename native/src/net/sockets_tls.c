@@ -22,7 +22,7 @@
 static void watch_unsent(struct sockets *sockets, uint32_t place) {
   struct slot *slot = &sockets->slots[place];
   struct wire *wire = &slot->tls->wire;
-  if (slot->flushes == (wire->unsent != NULL)) return;
+  if (slot->flushes == (wire->unsent != nullptr)) return;
   slot->flushes = !slot->flushes;
   int failed = sockets_tell(sockets, place);
   if (failed != 0) wire->error = failed;
@@ -82,25 +82,25 @@ void secure_take(struct sockets *sockets, struct received *into, uint32_t place,
 napi_value sockets_secure(napi_env env, napi_callback_info info) {
   struct call call;
   uint32_t place;
-  if (!call_begin(&call, env, info, 2)) return NULL;
+  if (!call_begin(&call, env, info, 2)) return nullptr;
   struct sockets *sockets = call_sockets(&call);
-  struct slot *slot = sockets == NULL ? NULL : call_slot(&call, 0, sockets, &place);
-  struct key *context = slot == NULL ? NULL : call_key(&call, 1, KEY_TLS);
-  if (context == NULL) return NULL;
-  if (slot->listens || slot->tls != NULL) return int_value(env, -EINVAL);
+  struct slot *slot = sockets == nullptr ? nullptr : call_slot(&call, 0, sockets, &place);
+  struct key *context = slot == nullptr ? nullptr : call_key(&call, 1, KEY_TLS);
+  if (context == nullptr) return nullptr;
+  if (slot->listens || slot->tls != nullptr) return int_value(env, -EINVAL);
   slot->tls = tls_open(tls_context_of(context), &sockets->wire, slot->fd);
-  return int_value(env, slot->tls == NULL ? -ENOMEM : 0);
+  return int_value(env, slot->tls == nullptr ? -ENOMEM : 0);
 }
 
 /* socketsTlsBytes(slot): the size of the connection's TLS buffers. */
 napi_value sockets_tls_bytes(napi_env env, napi_callback_info info) {
   struct call call;
   uint32_t place;
-  if (!call_begin(&call, env, info, 1)) return NULL;
+  if (!call_begin(&call, env, info, 1)) return nullptr;
   struct sockets *sockets = call_sockets(&call);
-  struct slot *slot = sockets == NULL ? NULL : call_slot(&call, 0, sockets, &place);
-  if (slot == NULL) return NULL;
-  slot->reported_bytes = slot->tls == NULL ? 0 : tls_buffer_bytes(slot->tls);
+  struct slot *slot = sockets == nullptr ? nullptr : call_slot(&call, 0, sockets, &place);
+  if (slot == nullptr) return nullptr;
+  slot->reported_bytes = slot->tls == nullptr ? 0 : tls_buffer_bytes(slot->tls);
   return int_value(env, (int64_t)slot->reported_bytes);
 }
 
@@ -108,18 +108,18 @@ napi_value sockets_tls_bytes(napi_env env, napi_callback_info info) {
 napi_value sockets_certificate(napi_env env, napi_callback_info info) {
   struct call call;
   uint32_t place;
-  if (!call_begin(&call, env, info, 1)) return NULL;
+  if (!call_begin(&call, env, info, 1)) return nullptr;
   struct sockets *sockets = call_sockets(&call);
-  struct slot *slot = sockets == NULL ? NULL : call_slot(&call, 0, sockets, &place);
-  if (slot == NULL) return NULL;
-  bool is_established = slot->tls != NULL && slot->tls->is_established;
-  const X509 *certificate = is_established ? SSL_get0_peer_certificate(slot->tls->ssl) : NULL;
-  napi_value result = NULL;
-  if (certificate == NULL) return napi_get_null(env, &result) == napi_ok ? result : NULL;
-  uint8_t *encoded = NULL;
+  struct slot *slot = sockets == nullptr ? nullptr : call_slot(&call, 0, sockets, &place);
+  if (slot == nullptr) return nullptr;
+  bool is_established = slot->tls != nullptr && slot->tls->is_established;
+  const X509 *certificate = is_established ? SSL_get0_peer_certificate(slot->tls->ssl) : nullptr;
+  napi_value result = nullptr;
+  if (certificate == nullptr) return napi_get_null(env, &result) == napi_ok ? result : nullptr;
+  uint8_t *encoded = nullptr;
   int length = i2d_X509(certificate, &encoded);
   if (length <= 0 ||
-      napi_create_buffer_copy(env, (size_t)length, encoded, NULL, &result) != napi_ok)
+      napi_create_buffer_copy(env, (size_t)length, encoded, nullptr, &result) != napi_ok)
     throw_range(env, "there is no memory for the certificate");
   OPENSSL_free(encoded);
   ERR_clear_error();

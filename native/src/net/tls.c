@@ -44,9 +44,8 @@ static bool may_update_keys(struct tls *tls) {
 }
 
 /* OpenSSL reports each record header, and each complete message other than application data. */
-static void on_message(int is_sent, int version, int type, const void *message, size_t length,
+static void on_message(int is_sent, int, int type, const void *message, size_t length,
                        SSL *ssl, void *data) {
-  (void)version;
   struct tls *tls = data;
   const uint8_t *bytes = message;
   if (is_sent) {
@@ -64,13 +63,13 @@ static void on_message(int is_sent, int version, int type, const void *message, 
 
 struct tls *tls_open(SSL_CTX *context, struct wire_buffers *shared, int fd) {
   struct tls *tls = calloc(1, sizeof *tls);
-  if (tls == NULL) return NULL;
+  if (tls == nullptr) return nullptr;
   tls->wire = (struct wire){.shared = shared, .fd = fd};
   tls->ssl = SSL_new(context);
-  BIO *bio = tls->ssl == NULL ? NULL : wire_bio(&tls->wire);
-  if (bio == NULL) {
+  BIO *bio = tls->ssl == nullptr ? nullptr : wire_bio(&tls->wire);
+  if (bio == nullptr) {
     tls_close(tls, false);
-    return NULL;
+    return nullptr;
   }
   SSL_set_bio(tls->ssl, bio, bio);
   SSL_set_msg_callback(tls->ssl, on_message);
@@ -87,7 +86,7 @@ static void fail(struct tls *tls) {
 
 /* OpenSSL has checked this already, unless the cipher suite is one without certificates. */
 static bool is_client_trusted(const SSL *ssl) {
-  if (SSL_get0_peer_certificate(ssl) != NULL) return SSL_get_verify_result(ssl) == X509_V_OK;
+  if (SSL_get0_peer_certificate(ssl) != nullptr) return SSL_get_verify_result(ssl) == X509_V_OK;
   return (SSL_get_verify_mode(ssl) & SSL_VERIFY_FAIL_IF_NO_PEER_CERT) == 0;
 }
 
@@ -150,7 +149,7 @@ int32_t tls_send(struct tls *tls, const uint8_t *data, size_t length) {
   if (!tls->is_established) return -ENOTCONN;
   if (length > SEND_BYTES_MAX) length = SEND_BYTES_MAX;
   size_t encrypted = tls->unreported;
-  while (encrypted < length && wire->unsent == NULL && wire->error == 0) {
+  while (encrypted < length && wire->unsent == nullptr && wire->error == 0) {
     size_t batch = length - encrypted < TLS_BATCH_BYTES ? length - encrypted : TLS_BATCH_BYTES;
     size_t written = 0;
     if (SSL_write_ex(tls->ssl, data + encrypted, batch, &written) != 1) {
@@ -180,14 +179,14 @@ size_t tls_buffer_bytes(const struct tls *tls) {
 }
 
 void tls_shutdown(struct tls *tls) {
-  if (tls == NULL || !tls->is_established || tls->wire.error != 0) return;
+  if (tls == nullptr || !tls->is_established || tls->wire.error != 0) return;
   SSL_shutdown(tls->ssl);
   clear_errors();
   wire_flush(&tls->wire);
 }
 
 void tls_close(struct tls *tls, bool orderly) {
-  if (tls == NULL) return;
+  if (tls == nullptr) return;
   struct wire *wire = &tls->wire;
   if (orderly && tls->is_established && wire->error == 0) {
     tls_shutdown(tls);

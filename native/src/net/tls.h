@@ -17,7 +17,7 @@
 
 /* Ciphertext buffers that all connections of a thread share. They are empty between calls. */
 struct wire_buffers {
-  BIO_METHOD *method; /* NULL until first used. */
+  BIO_METHOD *method; /* null until first used. */
   size_t input_at, input_end, output_end;
   uint8_t input[TLS_BATCH_BYTES];
   uint8_t output[TLS_BATCH_BYTES + 1024];
@@ -28,7 +28,7 @@ struct wire {
   struct wire_buffers *shared;
   int fd;
   int error; /* 0, or the negated errno with which the connection has failed for good. */
-  /* `unsent[unsent_at, unsent_end)` waits for the socket. NULL if nothing does. */
+  /* `unsent[unsent_at, unsent_end)` waits for the socket. null if nothing does. */
   uint8_t *unsent;
   size_t unsent_at, unsent_end;
 };
@@ -58,7 +58,7 @@ struct tls {
 /* `key` must be of kind KEY_TLS. */
 SSL_CTX *tls_context_of(const struct key *key);
 
-/* Returns NULL if there is no memory. The connection keeps the context alive. */
+/* Returns null if there is no memory. The connection keeps the context alive. */
 struct tls *tls_open(SSL_CTX *context, struct wire_buffers *shared, int fd);
 /* Like recv, with a negated errno. `room` must exceed TLS_RECORD_BYTES. */
 int32_t tls_receive(struct tls *tls, uint8_t *to, size_t room);
@@ -69,9 +69,9 @@ int32_t tls_receive(struct tls *tls, uint8_t *to, size_t room);
 int32_t tls_send(struct tls *tls, const uint8_t *data, size_t length);
 /* An estimate of the connection's buffers, including OpenSSL's. It is usually 0 when idle. */
 size_t tls_buffer_bytes(const struct tls *tls);
-/* Sends close_notify. The connection can still receive. Accepts NULL. */
+/* Sends close_notify. The connection can still receive. Accepts null. */
 void tls_shutdown(struct tls *tls);
-/* Frees the connection, but leaves its socket open. Accepts NULL. */
+/* Frees the connection, but leaves its socket open. Accepts null. */
 void tls_close(struct tls *tls, bool orderly);
 
 #endif

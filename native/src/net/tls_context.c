@@ -37,15 +37,15 @@ static BIO *reader_of(struct bytes pem) { return BIO_new_mem_buf(pem.data, (int)
 
 /* The empty passphrase keeps OpenSSL from asking for one on the terminal. */
 static X509 *next_certificate(BIO *pem) {
-  return pem == NULL ? NULL : PEM_read_bio_X509_AUX(pem, NULL, NULL, "");
+  return pem == nullptr ? nullptr : PEM_read_bio_X509_AUX(pem, nullptr, nullptr, "");
 }
 
 static bool use_chain(SSL_CTX *context, struct bytes file) {
   BIO *pem = reader_of(file);
   X509 *one = next_certificate(pem);
-  bool ok = one != NULL && SSL_CTX_use_certificate(context, one) == 1;
+  bool ok = one != nullptr && SSL_CTX_use_certificate(context, one) == 1;
   X509_free(one);
-  while (ok && (one = next_certificate(pem)) != NULL) {
+  while (ok && (one = next_certificate(pem)) != nullptr) {
     ok = SSL_CTX_add1_chain_cert(context, one) == 1;
     X509_free(one);
   }
@@ -55,8 +55,9 @@ static bool use_chain(SSL_CTX *context, struct bytes file) {
 
 static bool use_private_key(SSL_CTX *context, struct bytes file, void *passphrase) {
   BIO *pem = reader_of(file);
-  EVP_PKEY *key = pem == NULL ? NULL : PEM_read_bio_PrivateKey(pem, NULL, NULL, passphrase);
-  bool ok = key != NULL && SSL_CTX_use_PrivateKey(context, key) == 1;
+  EVP_PKEY *key =
+      pem == nullptr ? nullptr : PEM_read_bio_PrivateKey(pem, nullptr, nullptr, passphrase);
+  bool ok = key != nullptr && SSL_CTX_use_PrivateKey(context, key) == 1;
   EVP_PKEY_free(key);
   BIO_free(pem);
   return ok;
@@ -66,7 +67,7 @@ static bool use_private_key(SSL_CTX *context, struct bytes file, void *passphras
 static bool use_authorities(SSL_CTX *context, struct bytes file) {
   BIO *pem = reader_of(file);
   bool ok = true;
-  for (X509 *one; ok && (one = next_certificate(pem)) != NULL; X509_free(one))
+  for (X509 *one; ok && (one = next_certificate(pem)) != nullptr; X509_free(one))
     ok = X509_STORE_add_cert(SSL_CTX_get_cert_store(context), one) == 1 &&
          SSL_CTX_add_client_CA(context, one) == 1;
   BIO_free(pem);
@@ -100,7 +101,7 @@ static bool configure(SSL_CTX *context, const struct settings *settings) {
   else SSL_CTX_set_timeout(context, settings->session_seconds);
   int mode = SSL_VERIFY_PEER;
   if (settings->checks_clients != CHECKS_IF_SENT) mode |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
-  SSL_CTX_set_verify(context, settings->checks_clients ? mode : SSL_VERIFY_NONE, NULL);
+  SSL_CTX_set_verify(context, settings->checks_clients ? mode : SSL_VERIFY_NONE, nullptr);
   /* The cipher list comes first, because it can set the security level for the certificates. */
   return use_algorithms(context, settings) &&
          SSL_CTX_set_session_id_context(context, name, sizeof name) == 1 &&
@@ -133,12 +134,12 @@ static bool call_settings(struct call *call, struct settings *settings) {
 napi_value tls_context_new(napi_env env, napi_callback_info info) {
   struct call call;
   struct settings settings;
-  if (!call_begin(&call, env, info, 5) || !call_settings(&call, &settings)) return NULL;
-  struct tls_context *context = libssl_is_usable() ? malloc(sizeof *context) : NULL;
-  if (context == NULL) return int_value(env, -1);
+  if (!call_begin(&call, env, info, 5) || !call_settings(&call, &settings)) return nullptr;
+  struct tls_context *context = libssl_is_usable() ? malloc(sizeof *context) : nullptr;
+  if (context == nullptr) return int_value(env, -1);
   context->key = (struct key){.kind = KEY_TLS, .destroy = destroy};
   context->ssl = SSL_CTX_new(TLS_server_method());
-  bool ok = context->ssl != NULL && configure(context->ssl, &settings);
+  bool ok = context->ssl != nullptr && configure(context->ssl, &settings);
   ERR_clear_error();
   if (ok) return key_add(env, call.state, &context->key);
   destroy(&context->key);
@@ -149,11 +150,11 @@ napi_value tls_context_new(napi_env env, napi_callback_info info) {
 napi_value tls_ticket_keys(napi_env env, napi_callback_info info) {
   struct call call;
   struct bytes keys;
-  if (!call_begin(&call, env, info, 2) || !call_bytes(&call, 1, &keys)) return NULL;
+  if (!call_begin(&call, env, info, 2) || !call_bytes(&call, 1, &keys)) return nullptr;
   struct key *context = call_key(&call, 0, KEY_TLS);
-  if (context == NULL) return NULL;
+  if (context == nullptr) return nullptr;
   if (SSL_CTX_set_tlsext_ticket_keys(tls_context_of(context), keys.data, (long)keys.length) != 1)
     throw_range(env, "the ticket keys have the wrong length");
   ERR_clear_error();
-  return NULL;
+  return nullptr;
 }

@@ -35,8 +35,8 @@ static size_t send_some(struct wire *wire, const uint8_t *data, size_t length) {
 
 static void keep(struct wire *wire, const uint8_t *data, size_t length) {
   size_t end = wire->unsent_end + length;
-  uint8_t *grown = end > UNSENT_BYTES_MAX ? NULL : realloc(wire->unsent, end);
-  if (grown == NULL) {
+  uint8_t *grown = end > UNSENT_BYTES_MAX ? nullptr : realloc(wire->unsent, end);
+  if (grown == nullptr) {
     wire->error = -ENOMEM;
     return;
   }
@@ -50,17 +50,17 @@ void wire_flush(struct wire *wire) {
   size_t length = shared->output_end;
   shared->output_end = 0;
   if (length == 0 || wire->error != 0) return;
-  size_t sent = wire->unsent == NULL ? send_some(wire, shared->output, length) : 0;
+  size_t sent = wire->unsent == nullptr ? send_some(wire, shared->output, length) : 0;
   if (sent < length && wire->error == 0) keep(wire, shared->output + sent, length - sent);
 }
 
 void wire_resume(struct wire *wire) {
-  if (wire->unsent == NULL || wire->error != 0) return;
+  if (wire->unsent == nullptr || wire->error != 0) return;
   size_t length = wire->unsent_end - wire->unsent_at;
   wire->unsent_at += send_some(wire, wire->unsent + wire->unsent_at, length);
   if (wire->unsent_at < wire->unsent_end) return;
   free(wire->unsent);
-  wire->unsent = NULL;
+  wire->unsent = nullptr;
   wire->unsent_at = wire->unsent_end = 0;
 }
 
@@ -94,24 +94,21 @@ static int bio_write(BIO *bio, const char *from, size_t length, size_t *written)
   return 1;
 }
 
-static long bio_control(BIO *bio, int command, long number, void *pointer) {
-  (void)bio;
-  (void)number;
-  (void)pointer;
+static long bio_control(BIO *, int command, long, void *) {
   return command == BIO_CTRL_FLUSH;
 }
 
 BIO *wire_bio(struct wire *wire) {
   struct wire_buffers *shared = wire->shared;
-  if (shared->method == NULL) {
+  if (shared->method == nullptr) {
     shared->method = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "wire");
-    if (shared->method == NULL) return NULL;
+    if (shared->method == nullptr) return nullptr;
     BIO_meth_set_read_ex(shared->method, bio_read);
     BIO_meth_set_write_ex(shared->method, bio_write);
     BIO_meth_set_ctrl(shared->method, bio_control);
   }
   BIO *bio = BIO_new(shared->method);
-  if (bio == NULL) return NULL;
+  if (bio == nullptr) return nullptr;
   BIO_set_data(bio, wire);
   BIO_set_init(bio, 1);
   return bio;

@@ -10,8 +10,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-static void unmap(napi_env env, void *data, void *length) {
-  (void)env;
+static void unmap(napi_env, void *data, void *length) {
   munmap(data, (size_t)length);
 }
 
@@ -26,15 +25,15 @@ napi_value map_file(napi_env env, napi_callback_info info) {
   uint32_t length;
   if (!call_begin(&call, env, info, 2) || !call_descriptor(&call, 0, &fd) ||
       !call_u32(&call, 1, &length))
-    return NULL;
-  void *data = mmap(NULL, length, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-  if (data == MAP_FAILED) return NULL;
-  napi_value buffer = NULL;
+    return nullptr;
+  void *data = mmap(nullptr, length, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+  if (data == MAP_FAILED) return nullptr;
+  napi_value buffer = nullptr;
   void *hint = (void *)(size_t)length;
   if (napi_create_external_arraybuffer(env, data, length, unmap, hint, &buffer) == napi_ok)
     return buffer;
   munmap(data, length);
-  return NULL;
+  return nullptr;
 }
 
 /*
@@ -45,7 +44,7 @@ napi_value exit_process(napi_env env, napi_callback_info info) {
   struct call call;
   uint32_t status;
   if (call_begin(&call, env, info, 1) && call_u32(&call, 0, &status)) _exit((int)status);
-  return NULL;
+  return nullptr;
 }
 
 static const int fatal_signals[] = {SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGTRAP};
@@ -58,14 +57,13 @@ static uint32_t mark_position;
  * Hands the signal to the former action, which for SIGSEGV is V8's handler of WebAssembly traps. A
  * faulting instruction raises its signal again by itself when this function returns.
  */
-static void mark_signal(int number, siginfo_t *info, void *context) {
-  (void)context;
+static void mark_signal(int number, siginfo_t *info, void *) {
   int former_errno = errno;
   uint8_t mark = (uint8_t)number;
   ssize_t written = pwrite(mark_fd, &mark, 1, mark_position);
   (void)written;
   for (size_t n = 0; n < FATAL_SIGNALS; n++)
-    if (fatal_signals[n] == number) sigaction(number, &former_actions[n], NULL);
+    if (fatal_signals[n] == number) sigaction(number, &former_actions[n], nullptr);
   if (info->si_code <= 0 || (number != SIGSEGV && number != SIGBUS)) raise(number);
   errno = former_errno;
 }
@@ -78,10 +76,10 @@ napi_value mark_fatal_signals(napi_env env, napi_callback_info info) {
   struct call call;
   if (mark_fd >= 0 || !call_begin(&call, env, info, 2) || !call_u32(&call, 1, &mark_position) ||
       !call_descriptor(&call, 0, &mark_fd))
-    return NULL;
+    return nullptr;
   struct sigaction action = {.sa_sigaction = mark_signal, .sa_flags = SA_SIGINFO | SA_ONSTACK};
   sigemptyset(&action.sa_mask);
   for (size_t n = 0; n < FATAL_SIGNALS; n++)
     sigaction(fatal_signals[n], &action, &former_actions[n]);
-  return NULL;
+  return nullptr;
 }

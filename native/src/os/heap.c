@@ -18,22 +18,20 @@ struct heap_info {
 extern struct heap_info heap_info_now(void) __asm__("mallinfo2") __attribute__((weak));
 
 /* heapFree(): bytes that were freed but not returned to the system; 0 if unknown. */
-napi_value heap_free(napi_env env, napi_callback_info info) {
-  (void)info;
-  napi_value bytes = NULL;
-  napi_create_int64(env, heap_info_now == NULL ? 0 : (int64_t)heap_info_now().free_bytes, &bytes);
+napi_value heap_free(napi_env env, napi_callback_info) {
+  napi_value bytes = nullptr;
+  size_t free_bytes = heap_info_now == nullptr ? 0 : heap_info_now().free_bytes;
+  napi_create_int64(env, (int64_t)free_bytes, &bytes);
   return bytes;
 }
 
 /* heapTrim(): returns whole free pages to the system (malloc_trim(3)). `heapFree` still counts
  * them. */
-napi_value heap_trim(napi_env env, napi_callback_info info) {
-  (void)env;
-  (void)info;
+napi_value heap_trim(napi_env, napi_callback_info) {
 #ifdef __GLIBC__
   malloc_trim(0);
 #endif
-  return NULL;
+  return nullptr;
 }
 
 /*
@@ -44,7 +42,7 @@ napi_value heap_trim(napi_env env, napi_callback_info info) {
 napi_value pages_give_back(napi_env env, napi_callback_info info) {
   struct call call;
   struct bytes view;
-  if (!call_begin(&call, env, info, 1) || !call_bytes(&call, 0, &view)) return NULL;
+  if (!call_begin(&call, env, info, 1) || !call_bytes(&call, 0, &view)) return nullptr;
   uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
   uintptr_t begin = ((uintptr_t)view.data + page - 1) / page * page;
   uintptr_t end = ((uintptr_t)view.data + view.length) / page * page;

@@ -36,10 +36,10 @@ napi_value schedule_slice(napi_env env, napi_callback_info info) {
   uint32_t thread, nanoseconds;
   if (!call_begin(&call, env, info, 2) || !call_u32(&call, 0, &thread) ||
       !call_u32(&call, 1, &nanoseconds))
-    return NULL;
+    return nullptr;
   if (thread > 0x7fffffffu) {
     throw_range(env, "not a thread");
-    return NULL;
+    return nullptr;
   }
   int64_t result = 0;
   struct attributes attributes = {.size = sizeof attributes};

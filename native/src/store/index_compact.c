@@ -54,13 +54,13 @@ static const uint8_t *entry_of(const struct records *records, uint32_t n) {
   return records->entries.data + (size_t)n * ENTRY_BYTES;
 }
 
-/* Returns the slot of record `n`, or NULL. Sets `*failed` with a pending exception. */
+/* Returns the slot of record `n`, or null. Sets `*failed` with a pending exception. */
 static uint32_t *slot_of(struct records *records, uint32_t n, uint32_t end, bool *failed) {
   for (; records->asked < end && records->asked - n < AHEAD; records->asked++) {
     struct sought *sought = &records->ring[records->asked % AHEAD];
     if (slots_ask(&records->slots, entry_of(records, records->asked) + KEY_AT, sought)) continue;
     *failed = true;
-    return NULL;
+    return nullptr;
   }
   return slots_find(&records->slots, &records->ring[n % AHEAD]);
 }
@@ -86,25 +86,25 @@ napi_value slots_judge_many(napi_env env, napi_callback_info info) {
   struct call call;
   struct records records;
   bool failed = false;
-  if (!call_begin(&call, env, info, 6) || !call_records(&call, 5, &records)) return NULL;
+  if (!call_begin(&call, env, info, 6) || !call_records(&call, 5, &records)) return nullptr;
   uint32_t end = records.order[ORDER_END];
   for (uint32_t n = records.order[ORDER_FROM]; n < end; n++) {
     const uint8_t *entry = entry_of(&records, n);
     const uint32_t *slot = slot_of(&records, n, end, &failed);
-    if (failed) return NULL;
+    if (failed) return nullptr;
     uint32_t fate = DEAD;
-    if (slot != NULL && is_here(&records, slot, entry))
+    if (slot != nullptr && is_here(&records, slot, entry))
       fate = is_lasting(entry) ? COPIED : UNDECIDED;
     records.fates.data[n] = (uint8_t)fate;
   }
-  return NULL;
+  return nullptr;
 }
 
 /* Like followRecord in relocate.ts, for ordinary cases. Returns the new fate, or the old one if the
  * caller must handle the record. */
 static uint32_t follow(const struct records *records, uint32_t *slot, const uint8_t *entry,
                        uint32_t fate, const uint32_t *copy) {
-  if (slot == NULL) return fate == DEAD ? DEAD_FOLLOWED : fate;
+  if (slot == nullptr) return fate == DEAD ? DEAD_FOLLOWED : fate;
   bool here = is_here(records, slot, entry);
   uint32_t flags = slot[WORD_FLAGS], copies = flags >> COPIES_SHIFT;
   /* A copy with another length changes the size of its keyspace, which the caller counts. */
@@ -135,17 +135,17 @@ napi_value slots_follow_many(napi_env env, napi_callback_info info) {
   bool failed = false;
   if (!call_begin(&call, env, info, 7) || !call_records(&call, 6, &records) ||
       !call_table(&call, 5, &copies, &length))
-    return NULL;
+    return nullptr;
   uint32_t end = records.order[ORDER_END];
   if ((uint64_t)end * 2 > length) {
     throw_range(env, "table shorter than its count");
-    return NULL;
+    return nullptr;
   }
   for (uint32_t n = records.order[ORDER_FROM]; n < end; n++) {
     uint32_t *slot = slot_of(&records, n, end, &failed);
-    if (failed) return NULL;
+    if (failed) return nullptr;
     uint8_t *fate = &records.fates.data[n];
     *fate = (uint8_t)follow(&records, slot, entry_of(&records, n), *fate, copies + (size_t)n * 2);
   }
-  return NULL;
+  return nullptr;
 }

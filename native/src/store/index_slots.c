@@ -39,10 +39,10 @@ struct placing {
 static bool fetch_shard(struct slots *slots, uint32_t number) {
   static uint32_t none[1];
   struct shard *shard = &slots->shards[number];
-  void *data = NULL;
+  void *data = nullptr;
   if (!call_element(slots->call, 0, number, napi_uint32_array, &data, &shard->length))
     return throw_type(slots->call->env, "an array of Uint32Arrays is needed");
-  shard->words = data == NULL ? none : data;
+  shard->words = data == nullptr ? none : data;
   return true;
 }
 
@@ -54,9 +54,9 @@ bool call_slots(struct call *call, struct slots *slots) {
   if (napi_get_value_double(call->env, call->argv[2], &generation) != napi_ok)
     return throw_type(call->env, "a number is needed");
   struct shard_cache *cache = call->state->shards;
-  if (cache == NULL) {
+  if (cache == nullptr) {
     cache = call->state->shards = calloc(1, sizeof *cache);
-    if (cache == NULL) return throw_plain(call->env, "out of memory");
+    if (cache == nullptr) return throw_plain(call->env, "out of memory");
   } else if (cache->generation != generation) {
     memset(cache->shards, 0, sizeof cache->shards);
   }
@@ -70,7 +70,7 @@ bool slots_ask(struct slots *slots, const uint8_t *key, struct sought *sought) {
   for (size_t word = 0; word < 4; word++) sought->key[word] = get32(key + 4 * word);
   uint32_t number = sought->key[0] >> (32 - SHARD_BITS);
   struct shard *shard = &slots->shards[number];
-  if (shard->words == NULL && !fetch_shard(slots, number)) return false;
+  if (shard->words == nullptr && !fetch_shard(slots, number)) return false;
   uint32_t rest = sought->key[0] << SHARD_BITS | sought->key[1] >> (32 - SHARD_BITS);
   uint64_t home = (uint64_t)rest * slots->capacities[number] >> 32;
   sought->shard = number;
@@ -90,8 +90,8 @@ static bool begin(struct placing *placing, uint32_t body_at, struct sought *soug
   if (run->length < HEADER_BYTES || body_at > run->length - HEADER_BYTES)
     return throw_range(placing->slots.call->env, "range outside the buffer");
   const uint8_t *body = run->data + body_at;
-  sought->body = body[0] == KIND_PUT || body[0] == KIND_TOMBSTONE ? body : NULL;
-  return sought->body == NULL || slots_ask(&placing->slots, body + KEY_AT, sought);
+  sought->body = body[0] == KIND_PUT || body[0] == KIND_TOMBSTONE ? body : nullptr;
+  return sought->body == nullptr || slots_ask(&placing->slots, body + KEY_AT, sought);
 }
 
 uint32_t *slots_find(const struct slots *slots, const struct sought *sought) {
@@ -99,13 +99,13 @@ uint32_t *slots_find(const struct slots *slots, const struct sought *sought) {
   const uint32_t *key = sought->key;
   for (size_t at = sought->home; at + SLOT_WORDS <= shard->length; at += SLOT_WORDS) {
     uint32_t *slot = shard->words + at;
-    if ((slot[WORD_FLAGS] & USED) == 0) return NULL;
+    if ((slot[WORD_FLAGS] & USED) == 0) return nullptr;
     if (slot[0] < key[0]) continue;
-    if (slot[0] > key[0]) return NULL;
+    if (slot[0] > key[0]) return nullptr;
     if (slot[1] == key[1] && slot[2] == key[2] && slot[3] == key[3]) return slot;
-    if (slot[1] > key[1]) return NULL;
+    if (slot[1] > key[1]) return nullptr;
   }
-  return NULL;
+  return nullptr;
 }
 
 /* Same as isLiveRoot in record-index.ts. */
@@ -175,9 +175,9 @@ static void run(struct placing *placing, volatile uint32_t *rows, uint32_t count
     const struct sought *sought = &ring[done % SLOTS_AHEAD];
     volatile uint32_t *row = rows + (size_t)done * ROW;
     row[3] = 0;
-    if (sought->body == NULL) continue;
+    if (sought->body == nullptr) continue;
     uint32_t *slot = slots_find(&placing->slots, sought);
-    if (slot == NULL || slot[WORD_KEYSPACE] != get32(sought->body + KEYSPACE_AT)) continue;
+    if (slot == nullptr || slot[WORD_KEYSPACE] != get32(sought->body + KEYSPACE_AT)) continue;
     place(slot, sought->body, placing->segment, row);
   }
 }
@@ -195,13 +195,13 @@ napi_value slots_place_many(napi_env env, napi_callback_info info) {
   if (!call_begin(&call, env, info, 7) || !call_slots(&call, &placing.slots) ||
       !call_bytes(&call, 3, &placing.run) || !call_u32(&call, 4, &placing.segment) ||
       !call_results(&call, 5, &rows, &length) || !call_u32(&call, 6, &count))
-    return NULL;
+    return nullptr;
   if ((uint64_t)count * ROW > length) {
     throw_range(env, "table shorter than its count");
-    return NULL;
+    return nullptr;
   }
   run(&placing, rows, count);
-  return NULL;
+  return nullptr;
 }
 
 /*
@@ -218,10 +218,10 @@ napi_value slots_touch_many(napi_env env, napi_callback_info info) {
   if (!call_begin(&call, env, info, 7) || !call_slots(&call, &slots) ||
       !call_bytes(&call, 3, &keys) || !call_u32(&call, 4, &at) || !call_u32(&call, 5, &stride) ||
       !call_u32(&call, 6, &count))
-    return NULL;
+    return nullptr;
   for (size_t from = at, n = 0; n < count; n++, from += stride) {
     if (keys.length < KEY_BYTES || from > keys.length - KEY_BYTES) break;
     if (!slots_ask(&slots, keys.data + from, &sought)) break;
   }
-  return NULL;
+  return nullptr;
 }

@@ -29,7 +29,7 @@
 #define COPIES_MAX 0xffffffu
 
 struct shard {
-  uint32_t *words; /* NULL until first used */
+  uint32_t *words; /* null until first used */
   size_t length;
 };
 
@@ -48,7 +48,7 @@ struct slots {
 
 /* A key whose slot is being prefetched. */
 struct sought {
-  const uint8_t *body; /* for the caller; NULL unless it is a put or a tombstone */
+  const uint8_t *body; /* for the caller; null unless it is a put or a tombstone */
   uint32_t key[4];
   uint32_t shard;
   size_t home; /* in words */
@@ -58,7 +58,7 @@ bool call_slots(struct call *call, struct slots *slots);
 /* Prefetches the slots where the search for this key begins. Returns false with a pending
  * exception. */
 bool slots_ask(struct slots *slots, const uint8_t *key, struct sought *sought);
-/* Returns the slot of a key, or NULL. */
+/* Returns the slot of a key, or null. */
 uint32_t *slots_find(const struct slots *slots, const struct sought *sought);
 
 #endif
