@@ -128,8 +128,7 @@ export class RunVerifier {
 
   private cover(run: Run, signed: RunLine): void {
     const node = `${signed.cluster} ${signed.node}`;
-    const keys = this.nodes.get(node) ?? new Set<string>();
-    this.nodes.set(node, keys);
+    const keys = this.nodes.getOrInsertComputed(node, () => new Set<string>());
     const [first] = run.pending;
     if (run.node === null && first.line.seq !== 1)
       this.lacksEarlier(`${first.place}: the first lines of its run are missing`, keys);

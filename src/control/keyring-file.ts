@@ -43,7 +43,7 @@ export function keyringFileText(
       local_epoch: key.localEpoch,
       wraps: key.wrappedKeys.map((wrap) => ({
         kek: wrap.kekId,
-        data: Buffer.from(wrap.bytes).toString("base64"),
+        data: wrap.bytes.toBase64(),
       })),
     };
   const { clear } = document;
@@ -53,7 +53,7 @@ export function keyringFileText(
     node_id: document.nodeId,
     cluster_id: document.cluster.toString("hex"),
     applied_index: document.appliedIndex,
-    log_digest: Buffer.from(document.logDigest).toString("hex"),
+    log_digest: document.logDigest.toHex(),
     generation: document.generation,
     ...(document.historyId !== "" && { history_id: document.historyId }),
     replaces: document.replaces,

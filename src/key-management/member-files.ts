@@ -20,9 +20,7 @@ const turns = new WeakMap<LocalMachine, TurnQueue>();
 
 /** Runs one change of the file at a time, so that the secret stays the same while it is wrapped. */
 export function inMemberFileTurn<T>(local: LocalMachine, work: () => Promise<T>): Promise<T> {
-  const queue = turns.get(local) ?? new TurnQueue();
-  turns.set(local, queue);
-  return queue.run(work);
+  return turns.getOrInsertComputed(local, () => new TurnQueue()).run(work);
 }
 
 async function withFile(node: NodeContext, work: (local: LocalMachine) => Promise<unknown>) {

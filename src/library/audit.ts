@@ -98,9 +98,9 @@ export class CallAudit {
   /** @param user - Null for the application itself. */
   of(user: string | null): UserAudit {
     if (this.byUser.size >= cachedUsersMax) this.byUser.clear();
-    const found = this.byUser.get(user) ?? this.create(user === null ? ownerName : latin1(user));
-    this.byUser.set(user, found);
-    return found;
+    return this.byUser.getOrInsertComputed(user, () =>
+      this.create(user === null ? ownerName : latin1(user)),
+    );
   }
 
   private create(userName: string): UserAudit {

@@ -42,7 +42,7 @@ export function requireCluster(
   { clusterId }: NodeOptions,
   found: KeyringFileDocument | null,
 ): void {
-  const id = found === null ? "none" : Buffer.from(found.cluster).toString("hex");
+  const id = found === null ? "none" : found.cluster.toHex();
   if (clusterId !== undefined && id !== clusterId)
     throw new StrongroomError("CLUSTER_OTHER", `expected ${clusterId}, found ${id}`);
 }

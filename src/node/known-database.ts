@@ -117,7 +117,7 @@ function readIntactRecord(disk: Disk, folder: string): KnownRecord | null {
 
 function checkSame(record: KnownRecord | null, dataDir: string, database: CheckedDatabase): void {
   if (record === null) return;
-  const found = hexOf(database.cluster);
+  const found = database.cluster.toHex();
   const plain = record.encrypted && database.clear !== null;
   if (record.cluster === found && !plain) return;
   const now = record.cluster === found ? "without encryption" : found;
@@ -449,9 +449,5 @@ export function requireNeverUsed(disk: Disk, options: Parameters<typeof claimKno
 function recordOf(database: DatabaseIdentity, fresh: boolean): KnownRecord {
   const { cluster, nodeId, clear, historyId } = database;
   const history = historyId ? { historyId } : {};
-  return { cluster: hexOf(cluster), nodeId, ...history, new: fresh, encrypted: clear === null };
-}
-
-function hexOf(cluster: Uint8Array): string {
-  return Buffer.from(cluster).toString("hex");
+  return { cluster: cluster.toHex(), nodeId, ...history, new: fresh, encrypted: clear === null };
 }

@@ -184,8 +184,7 @@ export class Scrubber {
     const { requests, passes } = this;
     const { node } = this.parts;
     if (this.isCorrupted) return "corrupted";
-    const wanted = requests.get(id) ?? this.beginPass();
-    requests.set(id, wanted);
+    const wanted = requests.getOrInsertComputed(id, () => this.beginPass());
     if (requests.size > requestsMax) requests.delete(requests.keys().next().value as string);
     if (passes.completed >= wanted) return this.isClear ? "intact" : 1;
     this.urgentUntilMs = node.clock.monotonicMs() + urgentMs;

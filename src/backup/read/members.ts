@@ -33,7 +33,7 @@ export function candidateOf({ head }: Overview, state: SlotState, isCluster: boo
   // The node had not yet replaced the list of its former cluster.
   const isStale = !isCluster || list.has(group);
   if (isStale) former.push(...[...list.values()].map(({ cluster }) => cluster));
-  const id = Buffer.from(database).toString("hex");
+  const id = database.toHex();
   return { group, database: id, state, list: isStale ? new Map() : list, former };
 }
 

@@ -24,7 +24,7 @@ async function summaryOf(overview: Overview, nowMs: number) {
   const { gapFrom, lastIndex, timeMs } = head.content;
   const open = gapFrom === null ? [] : [{ from: gapFrom, to: { index: lastIndex, timeMs } }];
   return {
-    database: Buffer.from(head.header.database).toString("hex"),
+    database: head.header.database.toHex(),
     ...headOf(overview),
     periods: periods.map(rangeOf),
     gaps: [...(base?.gaps ?? []), ...open].map(rangeOf),

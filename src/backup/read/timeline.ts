@@ -94,9 +94,7 @@ export class TimelineReader {
 
   /** All key objects of a writer epoch. The keys stay valid until `close`. */
   keysOf(writerEpoch: number): Promise<WriterEpochKey[]> {
-    const keys = this.writerEpochs.get(writerEpoch) ?? this.loadKeys(writerEpoch);
-    this.writerEpochs.set(writerEpoch, keys);
-    return keys;
+    return this.writerEpochs.getOrInsertComputed(writerEpoch, () => this.loadKeys(writerEpoch));
   }
 
   private async loadKeys(writerEpoch: number): Promise<WriterEpochKey[]> {
@@ -248,9 +246,7 @@ export class Timelines implements AsyncDisposable {
 
   of(name: TimelineName): TimelineReader {
     const prefix = timelinePrefix(name);
-    const reader = this.readers.get(prefix) ?? new TimelineReader(this.source, name);
-    this.readers.set(prefix, reader);
-    return reader;
+    return this.readers.getOrInsertComputed(prefix, () => new TimelineReader(this.source, name));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -57,7 +57,7 @@ export const lost = (detail: string): TimelineMatch => {
 
 /** The timelines under this number from a cluster that has since shrunk to the present group 0. */
 async function timelinesLeftBehind(reader: Reader, group: number): Promise<string[]> {
-  const idOf = ({ header }: ReadRecord): string => Buffer.from(header.database).toString("hex");
+  const idOf = ({ header }: ReadRecord): string => header.database.toHex();
   const former: string[] = [];
   for (const head of await readableHeads(reader, 0)) {
     const number = head.content.base;

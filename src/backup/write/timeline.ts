@@ -8,7 +8,7 @@ import { noRecordDigest } from "../../formats/backup/record.ts";
 
 /** Identifies a segment by its content, because different nodes reuse the same segment numbers. */
 export function segmentName(headerMac: Uint8Array, bytes: number): string {
-  return `${Buffer.from(headerMac).toString("hex")}:${bytes}`;
+  return `${headerMac.toHex()}:${bytes}`;
 }
 
 export class Timeline {
@@ -66,6 +66,6 @@ export class Timeline {
 
   /** For the audit log and the status. */
   get head(): string {
-    return this.number === 0 ? "" : `${this.number}:${Buffer.from(this.digest).toString("hex")}`;
+    return this.number === 0 ? "" : `${this.number}:${this.digest.toHex()}`;
   }
 }

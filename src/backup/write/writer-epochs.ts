@@ -76,7 +76,7 @@ export async function keysOf(reader: Reader, place: TimelineName, writerEpoch?: 
     if (bytes === null) return;
     try {
       const key = { ...decodeKeyObject(bytes, name), name };
-      byWriterEpoch.set(key.writerEpoch, [...(byWriterEpoch.get(key.writerEpoch) ?? []), key]);
+      byWriterEpoch.getOrInsert(key.writerEpoch, []).push(key);
     } catch (error) {
       if (!isStrongroomError(error, "BACKUP_OBJECT_DAMAGED")) throw error;
     }

@@ -101,7 +101,7 @@ async function get(cli: Cli, key: string, options: Options): Promise<boolean> {
   const length = Number(value.length);
   const expireAtMs = Number(value.expireAtMs);
   const rows = value.rows.map(({ cells }) => cells);
-  const base64 = rows.map((cells) => cells.map((cell) => Buffer.from(cell).toString("base64")));
+  const base64 = rows.map((cells) => cells.map((cell) => cell.toBase64()));
   print(context, options, { type, length, expireAtMs, complete, base64 }, () => {
     if (type === "none") return ["the key did not exist at that time, or has been erased since"];
     const unit = type === "string" || type === "ReJSON-RL" ? "byte(s)" : "element(s)";

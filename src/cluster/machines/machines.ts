@@ -87,7 +87,7 @@ export function tokenOf(document: KeyringFileDocument, { etcdId, nodes }: Member
   const peerKeyId = activeKey(document, "peer") as KeyId;
   const wrapped = (document.keys.get(peerKeyId)?.wrappedKeys ?? []).map(({ kekId, bytes }) => [
     kekId,
-    Buffer.from(bytes).toString("base64"),
+    bytes.toBase64(),
   ]);
   const clusterId = document.cluster.toString("hex");
   return encodeToken({ clusterId, etcdId, peerKeyId, wrapped: Object.fromEntries(wrapped), nodes });

@@ -60,7 +60,7 @@ function forAuthority(kek: Kek, id: Buffer): Kek {
 export async function wrapSecret(secret: Buffer, etcdId: string, kek: Kek): Promise<string> {
   const id = Buffer.from(etcdId, "hex");
   const [{ bytes }] = await wrapDek({ ...asDek, raw: secret }, id, [forAuthority(kek, id)]);
-  return Buffer.from(bytes).toString("base64");
+  return bytes.toBase64();
 }
 
 /**

@@ -56,8 +56,7 @@ export class TestCluster {
 
   /** Starts the named node like `open`, but does not wait until it has joined the group. */
   start(name: string, options: Partial<NodeOptions> = {}, deps: NodeDeps = {}): Promise<TestNode> {
-    const disk = this.disks.get(name) ?? new MemoryDisk();
-    this.disks.set(name, disk);
+    const disk = this.disks.getOrInsertComputed(name, () => new MemoryDisk());
     const cluster = {
       root: this.connect(name),
       peers: this.peers.at(name),

@@ -325,8 +325,7 @@ export class ScanFollower {
 
   /** Divides the duration of a batch among its keys by size. */
   private noteCosts(database: number, { keys }: Batch, found: Set<string>, batchMs: number): void {
-    const streams = this.streams.get(database) ?? new Map<string, number>();
-    this.streams.set(database, streams);
+    const streams = this.streams.getOrInsertComputed(database, () => new Map<string, number>());
     const allBytes = keys.reduce((sum, { bytes }) => sum + bytes, 1);
     for (const { key, bytes } of keys) {
       const name = key.toString("latin1");

@@ -60,7 +60,7 @@ export class PrefixMatcher {
       this.byKey.set(key, prefixes);
       for (const [length, mac] of macs) {
         prefixes.lengths.add(length);
-        prefixes.ids.set(mac, [...(prefixes.ids.get(mac) ?? []), id]);
+        prefixes.ids.getOrInsert(mac, []).push(id);
       }
     }
   }

@@ -11,12 +11,7 @@ export class Providers {
   readonly made = new Map<string, TestKek & { gone?: boolean }>();
   readonly open = async (spec: string): Promise<KekProvider> => {
     const byte = spec.charCodeAt(spec.length - 1);
-    let kek = this.made.get(spec);
-    if (kek === undefined) {
-      kek = new TestKek(byte, spec);
-      this.made.set(spec, kek);
-    }
-    const inner = kek;
+    const inner = this.made.getOrInsertComputed(spec, () => new TestKek(byte, spec));
     const gone = (): void => {
       if (inner.gone === true) throw new StrongroomError("KEK_DENIED", spec);
       if (inner.down) throw new StrongroomError("KEK_UNAVAILABLE", spec);

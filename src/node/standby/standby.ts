@@ -55,7 +55,7 @@ const ofBackup = /^(BACKUP|DESTINATION|KEK)_|^STANDBY_(SEVERAL_GROUPS|KEK_REMOVE
 /** The errors that a new copy would meet as well. */
 const ofEnvironment = /^(DESTINATION_|KEK_(?!WRONG)|RESTORE_|FEATURE_LEVEL_|CONTROL_FEATURE_)/;
 
-const databaseOf = ({ database }: RecordHeader): string => Buffer.from(database).toString("hex");
+const databaseOf = ({ database }: RecordHeader): string => database.toHex();
 
 export class Standby {
   readonly directory: StandbyDirectory;

@@ -92,9 +92,9 @@ function trustIn(authorities: readonly X509Certificate[]): TrustCheck {
   const known = new Map([...trusted].map((one) => [one.fingerprint256, true]));
   return (one) => {
     const name = one.fingerprint256;
-    const isTrusted = known.get(name) ?? [...trusted].some((issuer) => isIssuedBy(one, issuer));
-    known.set(name, isTrusted);
-    return isTrusted;
+    return known.getOrInsertComputed(name, () =>
+      [...trusted].some((issuer) => isIssuedBy(one, issuer)),
+    );
   };
 }
 

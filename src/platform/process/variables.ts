@@ -74,8 +74,7 @@ export function takeFromEnvironment(
   environment: Environment,
   names: readonly string[],
 ): string | null {
-  const held = taken.get(environment) ?? new Map<string, string>();
-  taken.set(environment, held);
+  const held = taken.getOrInsertComputed(environment, () => new Map<string, string>());
   for (const name of names) {
     const text = environment[name];
     delete environment[name];

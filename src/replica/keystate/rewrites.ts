@@ -160,8 +160,7 @@ export class RewriteJobs {
 
   private watch(row: RewriteRow, ms: number): void {
     const left = this.deps.store.compactor.rewriteProgress(row.keyId);
-    const samples = this.samples.get(row.keyId) ?? [];
-    this.samples.set(row.keyId, samples);
+    const samples = this.samples.getOrInsert(row.keyId, []);
     samples.push({ ms, bytes: row.bytesTotal - left.bytesLeft });
     while (samples.length > 2 && ms - samples[0].ms > windowMs) samples.shift();
     if (left.segmentsLeft === 0) void this.finish(row);

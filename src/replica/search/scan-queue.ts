@@ -33,9 +33,7 @@ export class ScanQueue {
 
   /** The scans of a client's current command. The command adds to this list. */
   scansOf(wait: DiskWait): VectorScan[] {
-    const scans = this.byCommand.get(wait) ?? [];
-    this.byCommand.set(wait, scans);
-    return scans;
+    return this.byCommand.getOrInsert(wait, []);
   }
 
   /** Must be called when a client's command has ended. */

@@ -136,9 +136,7 @@ export class ErasureRows {
   }
 
   private rowsOf(kind: string): Map<string, unknown> {
-    const rows = this.kinds.get(kind) ?? new Map<string, unknown>();
-    this.kinds.set(kind, rows);
-    return rows;
+    return this.kinds.getOrInsertComputed(kind, () => new Map<string, unknown>());
   }
 
   private parse(name: string): void {

@@ -158,9 +158,7 @@ export class ClusterConnections implements ClusterServices, RelayNetwork {
   }
 
   private publisher({ incarnation }: Member, connect: () => Promise<PeerLink>): Publisher {
-    const found = this.publishers.get(incarnation) ?? new Publisher(connect);
-    this.publishers.set(incarnation, found);
-    return found;
+    return this.publishers.getOrInsertComputed(incarnation, () => new Publisher(connect));
   }
 
   appliedBy(member: Member): number {

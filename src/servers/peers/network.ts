@@ -92,9 +92,7 @@ export class PeerConnections implements PeerNetwork {
   }
 
   private tlsOf(secret: Buffer): PeerTls {
-    const tls = this.derived.get(secret) ?? new PeerTls(secret);
-    this.derived.set(secret, tls);
-    return tls;
+    return this.derived.getOrInsertComputed(secret, () => new PeerTls(secret));
   }
 
   /** This group's key with the given name, or null if other nodes may not use it. */

@@ -105,9 +105,11 @@ export class ClientTracking implements TrackingTable {
     this.clients.add(client);
     client.session.tracking = tracking;
     for (const prefix of tracking.prefixes) {
-      const known = this.prefixes.get(prefix) ?? { clients: new Set(), changed: new Map() };
+      const known = this.prefixes.getOrInsertComputed(prefix, () => ({
+        clients: new Set(),
+        changed: new Map(),
+      }));
       known.clients.add(client);
-      this.prefixes.set(prefix, known);
       this.index = null;
     }
     client.refresh();

@@ -203,8 +203,9 @@ export class OverBudget extends CommandError {
   readonly explanation: string;
 
   constructor(limit: Limit) {
-    const explanation = explanations.get(limit) ?? new StrongroomError(limit).explain();
-    explanations.set(limit, explanation);
+    const explanation = explanations.getOrInsertComputed(limit, () =>
+      new StrongroomError(limit).explain(),
+    );
     super(`ERR ${explanation}`);
     this.limit = limit;
     this.explanation = explanation;

@@ -151,7 +151,7 @@ class AwsKms implements RemoteKms {
 
 /** The encryption context, which CloudTrail shows: cluster, purpose and key id as hex digits. */
 function contextOf(binding: Uint8Array): Record<string, string> {
-  return { [contextName]: Buffer.from(binding).toString("hex") };
+  return { [contextName]: binding.toHex() };
 }
 
 const codes = {

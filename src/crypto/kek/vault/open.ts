@@ -83,7 +83,7 @@ class TransitKms implements RemoteKms {
     const { mount, key, version } = this.#spec;
     const form = this.#derived ? forms.derived : forms.bound;
     const body = {
-      plaintext: base64(dek),
+      plaintext: dek.toBase64(),
       ...bound(form, binding),
       ...(version === null ? {} : { key_version: version }),
     };
@@ -115,7 +115,7 @@ class TransitKms implements RemoteKms {
     // The service treats 0 as 1.
     if (version === 0)
       throw new StrongroomError("KEK_WRONG", "the wrapped key refers to version 0");
-    const ciphertext = `vault:v${version}:${base64(bytes.subarray(headBytes))}`;
+    const ciphertext = `vault:v${version}:${bytes.subarray(headBytes).toBase64()}`;
     const body = { ciphertext, ...bound(form, binding) };
     const answer = await this.#ask("POST", `${mount}/decrypt/${key}`, body, attempt);
     return Buffer.from(textIn(objectIn(answer, "data"), "plaintext"), "base64");
@@ -166,12 +166,8 @@ function codeOf({ status, words }: VaultRefusal, operation: KmsOperation) {
 }
 
 function bound(form: number, binding: Uint8Array): Record<string, string> {
-  const text = base64(binding);
+  const text = binding.toBase64();
   return form === forms.derived
     ? { associated_data: text, context: text }
     : { associated_data: text };
-}
-
-function base64(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64");
 }

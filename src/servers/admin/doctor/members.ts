@@ -31,8 +31,7 @@ export function groupsOf(
   members: readonly ClusterMember[],
 ): [group: number, nodes: readonly ClusterMember[]][] {
   const groups = new Map<number, ClusterMember[]>();
-  for (const member of members)
-    groups.set(member.group, [...(groups.get(member.group) ?? []), member]);
+  for (const member of members) groups.getOrInsert(member.group, []).push(member);
   return [...groups].sort(([one], [other]) => one - other);
 }
 

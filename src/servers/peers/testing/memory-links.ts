@@ -99,8 +99,10 @@ export class MemoryLinks {
       serve: (number, service) => void this.services.set(`${from} ${number}`, service),
       linkTo: async ({ nodeId: to }) => {
         if (this.isCut(from, to)) throw lost;
-        const link = this.links.get(`${from},${to}`) ?? new MemoryLink(this, from, to);
-        this.links.set(`${from},${to}`, link);
+        const link = this.links.getOrInsertComputed(
+          `${from},${to}`,
+          () => new MemoryLink(this, from, to),
+        );
         return link as unknown as PeerLink;
       },
     };

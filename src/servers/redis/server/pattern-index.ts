@@ -47,8 +47,11 @@ export class PatternIndex<Value> {
   add(pattern: string, value: Value): void {
     let [head, tail] = plainLengths(pattern);
     if (this.shapes.size >= shapesMax && !this.shapes.has(shapeName(head, tail))) head = tail = 0;
-    const shape = this.shapes.get(shapeName(head, tail)) ?? { head, tail, byEnds: new Map() };
-    this.shapes.set(shapeName(head, tail), shape);
+    const shape = this.shapes.getOrInsertComputed(shapeName(head, tail), () => ({
+      head,
+      tail,
+      byEnds: new Map(),
+    }));
     const filed = { value, shape, number: this.added++ };
     const ends = endsOf(pattern, shape);
     shape.byEnds.set(ends, (shape.byEnds.get(ends) ?? new Set()).add(filed));

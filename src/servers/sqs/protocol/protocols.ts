@@ -117,9 +117,7 @@ function treeOf(pairs: readonly (readonly [string, string])[]): QueryNode {
   for (const [name, value] of pairs) {
     let node = root;
     for (const part of name.split(".", partsMax)) {
-      const child = node.children.get(part) ?? { children: new Map() };
-      node.children.set(part, child);
-      node = child;
+      node = node.children.getOrInsertComputed(part, () => ({ children: new Map() }));
     }
     node.value = value;
   }

@@ -106,8 +106,6 @@ export class DryRunChanges {
   }
 
   chunksOf(name: string): Set<number> {
-    const found = this.chunks.get(name) ?? new Set();
-    this.chunks.set(name, found);
-    return found;
+    return this.chunks.getOrInsertComputed(name, () => new Set());
   }
 }

@@ -124,8 +124,7 @@ export class FusedRows implements RowSource {
     const { attributes, candidates, scores } = this;
     for (const [name, kind] of this.fusion.scoreNames)
       if (attribute === `distance:${name}`) return (doc) => scores[kind].get(doc) ?? null;
-    const at = attributes.get(attribute) ?? attributes.size;
-    attributes.set(attribute, at);
+    const at = attributes.getOrInsert(attribute, attributes.size);
     return (doc) => candidates[doc][2][at];
   }
 

@@ -68,8 +68,7 @@ export class Highlighter {
     budget.hold(termCount * termBytes);
     const clause = { weight: Math.log(2 + documents.count / postingCount) };
     for (const { field, terms } of fields) {
-      const byTerm = this.clauses.get(field) ?? new Map();
-      this.clauses.set(field, byTerm);
+      const byTerm = this.clauses.getOrInsertComputed(field, () => new Map());
       for (const term of terms) byTerm.set(term, clause);
     }
   }

@@ -32,11 +32,9 @@ export class WordPositions {
       for (const { field, terms } of fields) {
         view.budget.pay(terms.length * price.kept);
         view.budget.hold(terms.length * termBytes);
-        const byTerm = operandsByTerm.get(field) ?? new Map<number, number[]>();
-        operandsByTerm.set(field, byTerm);
+        const byTerm = operandsByTerm.getOrInsertComputed(field, () => new Map<number, number[]>());
         for (const term of terms) {
-          if (!byTerm.has(term)) byTerm.set(term, []);
-          byTerm.get(term)?.push(operand);
+          byTerm.getOrInsert(term, []).push(operand);
         }
       }
     const { textFields } = view.schema;

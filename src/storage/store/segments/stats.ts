@@ -19,8 +19,13 @@ export function statsOf(
   const all = { segments: 0, bytes: 0, records: 0, deadBytes: 0 };
   for (const segment of storeState.segments.values()) {
     const { keyId } = segment.header;
-    const sum = keys.get(keyId) ?? { keyId, segments: 0, bytes: 0, records: 0, deadBytes: 0 };
-    keys.set(keyId, sum);
+    const sum = keys.getOrInsertComputed(keyId, () => ({
+      keyId,
+      segments: 0,
+      bytes: 0,
+      records: 0,
+      deadBytes: 0,
+    }));
     for (const into of [sum, all]) {
       into.segments++;
       into.bytes += segment.length;

@@ -43,7 +43,7 @@ export class TestKeys implements StorageKeys {
   }
 
   derive(keyId: number, salt: Uint8Array, node16: number, epoch: number): Buffer {
-    this.derived.push(`${keyId}:${Buffer.from(salt).toString("hex")}`);
+    this.derived.push(`${keyId}:${salt.toHex()}`);
     const info = Buffer.from(`storage|${keyId}|${node16}|${epoch}`);
     return loadPrimitives("node").hkdf(this.dek(keyId), salt, info, 96);
   }

@@ -87,9 +87,7 @@ export class TransitServer extends KmsServer {
   }
 
   mount(path: string): Transit {
-    const mount = this.mounts.get(path) ?? new Transit();
-    this.mounts.set(path, mount);
-    return mount;
+    return this.mounts.getOrInsertComputed(path, () => new Transit());
   }
 
   /** Adds a policy: `path "…" { capabilities = […] }`, once for each path. */

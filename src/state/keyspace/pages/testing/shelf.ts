@@ -199,10 +199,8 @@ export class ShelfPages implements PageStore {
 }
 
 function viewOf(buffer: Buffer): DataView {
-  let view = views.get(buffer);
-  if (view === undefined) {
-    view = new DataView(buffer.buffer, buffer.byteOffset, buffer.length);
-    views.set(buffer, view);
-  }
-  return view;
+  return views.getOrInsertComputed(
+    buffer,
+    () => new DataView(buffer.buffer, buffer.byteOffset, buffer.length),
+  );
 }

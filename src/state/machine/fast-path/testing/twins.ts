@@ -60,8 +60,7 @@ class Twin extends Rig {
         : {
             wants: (type) => classes.includes(type),
             keyEvent: (type, event, database, key) => {
-              if (classes.includes(type))
-                note(`${event} ${database} ${Buffer.from(key).toString("hex")}`);
+              if (classes.includes(type)) note(`${event} ${database} ${key.toHex()}`);
             },
           };
     const changed = (keyspace: number, buffer: Buffer, start: number, end: number): void => {

@@ -52,9 +52,7 @@ const writeBytesMax = 512 * 1024;
 const outerBuffers = new WeakMap<Disk, Buffer>();
 
 function outerBufferOf(disk: Disk): Buffer {
-  const buffer = outerBuffers.get(disk) ?? disk.alignedBuffer(writeBytesMax);
-  outerBuffers.set(disk, buffer);
-  return buffer;
+  return outerBuffers.getOrInsertComputed(disk, () => disk.alignedBuffer(writeBytesMax));
 }
 
 /** Frames of a run in memory, from offset 0 to `end`. */
