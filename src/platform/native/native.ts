@@ -1,5 +1,5 @@
 /**
- * Loads the native addon, which is built from `native/` if there is a C compiler. The addon is
+ * Loads the native addon, which is built from `native/` if there is a compiler. The addon is
  * optional. The result is null if it is missing, cannot be loaded, or is disabled by
  * STRONGROOM_NATIVE=off.
  * @module
@@ -385,7 +385,7 @@ function librarySuffix(): string {
 
 function load(): NativeAddon | null {
   if (process.env.STRONGROOM_NATIVE === "off") return null;
-  // package.json lists the paths of a locally built addon and of the prebuilt ones in a release.
+  // package.json lists the paths of a locally built addon and of the prebuilt ones in the package.
   const prebuilt = `#prebuilt/${process.platform}-${process.arch}${librarySuffix()}`;
   for (const name of ["#addon", prebuilt])
     try {
