@@ -1,11 +1,13 @@
 /*
- * The few symbols of glibc that the pinned Node.js needs and musl lacks, so that it runs on musl.
+ * The few symbols of glibc and libatomic that the tarball's Node.js needs to run on musl.
  * Only musl.sh uses this. The addon must load without any of them.
  */
 #include <fcntl.h>
 #include <locale.h>
 #include <pthread.h>
+#include <resolv.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/random.h>
 #include <time.h>
 
@@ -27,6 +29,27 @@ int __register_atfork(void (*prepare)(void), void (*parent)(void), void (*child)
 size_t __strftime_l(char *to, size_t room, const char *form, const struct tm *time, locale_t in) {
   return strftime_l(to, room, form, time, in);
 }
+
+/* Without this symbol, C++ code that was built for glibc 2.28 assumes that there are no threads. */
+int __pthread_key_create(pthread_key_t *key, void (*destroy)(void *)) {
+  return pthread_key_create(key, destroy);
+}
+
+int __res_init(void) { return res_init(); }
+
+/* Debian's libatomic uses indirect functions, which musl lacks. */
+int exchange(size_t, void *, void *, void *) __asm__("__atomic_compare_exchange");
+int exchange(size_t size, void *place, void *expected, void *desired) {
+  static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+  pthread_mutex_lock(&lock);
+  int is_equal = memcmp(place, expected, size) == 0;
+  memcpy(is_equal ? place : expected, is_equal ? desired : place, size);
+  pthread_mutex_unlock(&lock);
+  return is_equal;
+}
+
+/* Nothing in the test formats a 128-bit float. */
+void strfromf128(void) { abort(); }
 
 unsigned arc4random(void) {
   unsigned value;
