@@ -16,8 +16,7 @@ import { TestFollower } from "./testing/follower.ts";
 
 const serving = {
   redisReplicas: "redis-7.4",
-  redisReplicasJson: true,
-  redisReplicasTypes: ["bloom"],
+  redisReplicasTypes: ["json", "bloom"],
 } as const;
 const many = Array.from({ length: 600 }, (_, n) => `member-${n}`);
 

@@ -107,9 +107,8 @@ export class RedisReplicaService implements RedisReplicas {
       },
       closed: (link: Link, error: StrongroomError | null) => this.closed(link, error),
     };
-    const { redisReplicasTypes = [], redisReplicasJson } = this.replica.node.options;
-    const declared = redisReplicasJson ? [...redisReplicasTypes, "json"] : redisReplicasTypes;
-    const types = request.isSnapshotOnly ? moduleTypeGroups : declared;
+    const { redisReplicasTypes = [] } = this.replica.node.options;
+    const types = request.isSnapshotOnly ? moduleTypeGroups : redisReplicasTypes;
     const abilities = { dialect: dialectOf(this.mode, request), types };
     const link = new Link(owner, request, abilities, sink);
     this.settings = sink;
