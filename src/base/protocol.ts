@@ -5,5 +5,4 @@
  * @module
  */
 
-/** Release candidates 1 to 3 have version 2, which they state only in the greeting of a link. */
 export const protocolVersion = 3;

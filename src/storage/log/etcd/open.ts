@@ -23,7 +23,6 @@ import { transactWithRetries } from "./client/retry.ts";
 import { GroupKeys } from "./format/keys.ts";
 import { type EtcdLogLimits, etcdLogDefaults } from "./format/limits.ts";
 import type { BusySigner } from "./group/busy-sign.ts";
-import type { Admission } from "./group/protocol-guard.ts";
 import { EtcdLog } from "./log.ts";
 import { EtcdRecovery } from "./recovery.ts";
 
@@ -58,7 +57,8 @@ export class EtcdRoot implements ClusterRoot {
   private readonly limits: EtcdLogLimits;
   private readonly keys: GroupKeys;
   private readonly channel: EtcdChannel;
-  private readonly admission: Admission = { state: "starting" };
+  /** A running node opens the log again after a snapshot or a recovery, and must not exit then. */
+  private hasCheckedProtocol = false;
 
   constructor(options: EtcdRootOptions) {
     this.options = options;
@@ -147,11 +147,14 @@ export class EtcdRoot implements ClusterRoot {
   }
 
   async openLog(self: LocalMember, livenessKeys: LivenessKeys | null): Promise<EtcdLog> {
-    const { options, keys, limits, admission } = this;
+    const { options, keys, limits } = this;
     const durable =
       options.durable ?? (() => Promise.reject(new StrongroomError("PEER_UNREACHABLE")));
-    const log = new EtcdLog({ ...options, limits, durable, livenessKeys, admission }, keys, self);
-    await log.open();
+    const log = new EtcdLog({ ...options, limits, durable, livenessKeys }, keys, self);
+    // Without keys, no record is evidence.
+    const checksProtocol = livenessKeys !== null && !this.hasCheckedProtocol;
+    await log.open(checksProtocol);
+    this.hasCheckedProtocol ||= checksProtocol;
     return log;
   }
 

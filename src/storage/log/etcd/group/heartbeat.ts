@@ -24,8 +24,6 @@ interface HeartbeatDeps {
   readonly validMs: number;
 }
 
-export const newIncarnation = (random: Random): string => random.public(16).toString("hex");
-
 /**
  * A clock that is ahead of the wall clock runs at this speed until the wall clock has caught up.
  * Otherwise each new leader would be further ahead.
@@ -185,7 +183,7 @@ export class Heartbeat {
     this.createRevision = 0;
     this.revision = 0;
     this.sent = never;
-    this.incarnation = newIncarnation(this.deps.random);
+    this.incarnation = this.deps.random.public(16).toString("hex");
   }
 
   /**

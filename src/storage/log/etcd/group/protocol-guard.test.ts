@@ -1,4 +1,4 @@
-// Goal: two protocol versions never share a log, and the one that comes later harms nobody.
+// Goal: a node never joins a running group of another protocol version, and nothing else stops it.
 import { createHmac } from "node:crypto";
 import { expect, test, vi } from "vitest";
 import type { LogIndex } from "../../../../base/brand.ts";
@@ -7,7 +7,7 @@ import { encodeLiveness } from "../format/liveness.ts";
 import type { EtcdLog } from "../log.ts";
 import { openEtcdRoot } from "../open.ts";
 import { keys, other, own, self } from "../testing/group.ts";
-import { checkConditions, ModelEtcd, puts } from "../testing/model.ts";
+import { ModelEtcd } from "../testing/model.ts";
 import { GroupView } from "./view.ts";
 
 const validMs = 2000;
@@ -26,7 +26,8 @@ function keysWith(secret: string): LivenessKeys {
 const oldValue = (secret = "secret") =>
   encodeLiveness(oldKey, { ...record, protocol: undefined }, keysWith(secret));
 
-function group(etcd = new ModelEtcd()) {
+function group() {
+  const etcd = new ModelEtcd();
   etcd.put(keys.entry(1), "\0entry");
   const signer = keysWith("secret");
   const root = openEtcdRoot({ ...etcd.ports, root: "/test/0" });
@@ -79,52 +80,19 @@ test("protocol: an old node beside a new leader is no member, and prevents no st
   expect((await open()).members.map(({ nodeId }) => nodeId)).toEqual(["a", "c"]);
 });
 
-test("protocol: an old follower loses its record, and the leader stays", async () => {
-  const { etcd, open, lead } = group();
+test("protocol: an old node that starts later is reported, and the leader stays", async () => {
+  const { etcd, signer, open, lead, keepRenewing } = group();
   const log = await open();
   await lead(log);
-  etcd.put(oldKey, oldValue());
-  await etcd.outcomeOf(log.refresh());
-  expect([etcd.get(oldKey), etcd.get(keys.leader), log.mayAppend]).toEqual([undefined, own, true]);
-});
-
-/** An old node takes over from a new one, which has not noticed yet. */
-async function usurped(model?: ModelEtcd) {
-  const { etcd, open, lead } = group(model);
-  const log = await open();
-  await lead(log);
-  etcd.put(oldKey, oldValue());
-  etcd.put(keys.leader, other);
-  return { etcd, log, lead };
-}
-
-test("protocol: an old node that has won an election is replaced after its lease", async () => {
-  const { etcd, log, lead } = await usurped();
-  const beganMs = etcd.time.clock.nowMs();
-  await etcd.outcomeOf(log.refresh());
-  expect(etcd.get(oldKey)).toBeUndefined();
-  expect(etcd.get(keys.leader)).not.toBe(other);
-  await lead(log);
-  expect(log.mayAppend).toBe(true);
-  expect(etcd.time.clock.nowMs() - beganMs).toBeGreaterThan(validMs);
-});
-
-test("protocol: an expulsion depends on the term and on the record", () =>
-  checkConditions({
-    async prepare(etcd) {
-      const { log } = await usurped(etcd);
-      return () => log.refresh();
-    },
-    rivals: { "another term has begun": puts(keys.leader), "it has renewed": puts(oldKey) },
-  }));
-
-test("protocol: a node that has never seen its own version lead expels nobody", async () => {
-  const { etcd, open } = group();
-  const log = await open();
-  etcd.put(oldKey, oldValue());
-  etcd.put(keys.leader, other);
-  await etcd.outcomeOf(log.refresh());
-  expect([etcd.get(keys.leader), log.leader]).toEqual([other, null]);
+  void keepRenewing(oldKey, oldValue());
+  for (let n = 0; n < 3; n++) {
+    await etcd.time.advance(validMs / 4);
+    await etcd.outcomeOf(log.refresh());
+  }
+  expect(vi.mocked(signer.report).mock.lastCall).toMatchObject([
+    { code: "CLUSTER_VERSIONS_MIXED" },
+  ]);
+  expect([etcd.get(keys.leader), log.mayAppend, log.members.length]).toEqual([own, true, 1]);
 });
 
 test("protocol: an old node of another group is reported while it runs, and gets redirects", () => {

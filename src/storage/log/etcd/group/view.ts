@@ -83,8 +83,6 @@ export class GroupView {
   /** See `ClusterLog.continueClock`. */
   appliedTimeMs = (): number => 0;
   groupTimeMs = (): number => Infinity;
-  /** Called when a process with another protocol version turns out to be running. */
-  onIncompatible = (): void => {};
   readonly runningMs: () => number;
   private readonly keys: LivenessKeys | null;
   private readonly clock: Clock;
@@ -184,9 +182,8 @@ export class GroupView {
     if (isProved && incarnation === this.named.incarnation)
       this.noteLeader(incarnation, { ...record, seenMs });
     // The copy of a killed process's record can still change once.
-    if (!isProved || !isIncompatible || (!isEvent && renewals < 2)) return;
-    keys?.report(mixedVersions([record]));
-    this.onIncompatible();
+    const isRunning = isEvent || renewals >= 2;
+    if (isProved && isIncompatible && isRunning) keys?.report(mixedVersions([record]));
   }
 
   /**
@@ -325,10 +322,9 @@ export class GroupView {
 
 /** @param records - Authentic records of another protocol version. */
 export function mixedVersions(records: readonly LivenessRecord[]): StrongroomError {
-  const nodes = records.map(({ nodeId, peerAddress, protocol }) => {
-    const version = protocol === undefined ? "1.0.0-rc.3 or earlier" : `protocol ${protocol}`;
-    return `node ${nodeId} at ${peerAddress} runs ${version}`;
-  });
+  const nodes = records.map(
+    ({ nodeId, peerAddress }) => `node ${nodeId} at ${peerAddress} uses another protocol version`,
+  );
   return new StrongroomError("CLUSTER_VERSIONS_MIXED", nodes.join(", "));
 }
 
