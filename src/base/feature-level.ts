@@ -114,6 +114,11 @@ export const featuresAt = (level: number): Features => ({
 export interface Build {
   readonly levelMin: number;
   readonly levelMax: number;
+  /**
+   * Other nodes must support at least this level, whatever the database's own level is. Raise it
+   * when the code that their versions need is deleted. See `cluster/old-nodes.ts`.
+   */
+  readonly peerLevelMin: number;
   /** The level at which a new database starts. */
   readonly initialLevel: number;
   /** The level that introduced each command added after level 1, by command name. */
@@ -127,6 +132,7 @@ const bloomCommands = "add card debug exists info insert loadchunk madd mexists 
 export const thisBuild: Build = {
   levelMin: 1,
   levelMax,
+  peerLevelMin: 5,
   initialLevel: levelMax,
   commandLevels: new Map([
     ["ft.hybrid", 2],

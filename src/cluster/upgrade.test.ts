@@ -11,7 +11,13 @@ import { until } from "../platform/testing/wait.ts";
 import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "./testing/nodes.ts";
 
 const commandLevels = new Map([["append", 2]]);
-const oldBuild: Build = { levelMin: 1, levelMax: 1, initialLevel: 1, commandLevels };
+const oldBuild: Build = {
+  levelMin: 1,
+  levelMax: 1,
+  peerLevelMin: 1,
+  initialLevel: 1,
+  commandLevels,
+};
 const newBuild: Build = { ...oldBuild, levelMax: 2 };
 const script = "return redis.call('append', 'text', 'b')";
 const raise = ({ node }: TestNode, level = 2) => node.keys.raiseLevel(fresh(), level);

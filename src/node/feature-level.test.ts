@@ -32,7 +32,9 @@ import { convertDirectory } from "./open.ts";
 import { atIndex, atTime, BackupRig, replicaOf, shipped } from "./restore/testing/rig.ts";
 import { fresh, openTestNode, provideKek, smallOptions, type TestNode } from "./testing/harness.ts";
 
-const upTo = (levelMax: number) => ({ build: { ...thisBuild, levelMax, initialLevel: levelMax } });
+const upTo = (levelMax: number) => ({
+  build: { ...thisBuild, levelMax, peerLevelMin: 1, initialLevel: levelMax },
+});
 const older = upTo(1);
 const notRaised: { build: Build } = { build: { ...thisBuild, initialLevel: 1 } };
 const rareFlushes = { flushIntervalMs: 3_600_000, flushBytes: 1 << 20 };
@@ -237,7 +239,7 @@ test.each([1, 2, thisBuild.levelMax])(
   async (level) => {
     const groups = new TestGroups();
     onTestFinished(() => closeAll(groups.nodes));
-    await groups.add({}, upTo(level));
+    await groups.add({}, { build: { ...thisBuild, initialLevel: level } });
     const added = new TestCluster(groups.peers);
     const keyring = () => groups.clusters[0].storage.connect(Date.now).keyring();
     added.groups = {

@@ -14,6 +14,7 @@ import { refusalOf } from "../cluster/groups/removed-groups.ts";
 import type { ClusterTrust } from "../cluster/groups/trust.ts";
 import { peerKeyIdOf, requirePeerKey } from "../cluster/keyring/document.ts";
 import { Membership } from "../cluster/membership.ts";
+import { requireNoOldNodes } from "../cluster/old-nodes.ts";
 import { PeerService, serviceCalls } from "../cluster/peer-service.ts";
 import { isDeparture } from "../cluster/recovery/leave-log.ts";
 import { type Entrance, Waiting } from "../cluster/recovery/waiting.ts";
@@ -132,7 +133,7 @@ export class MemberOpening {
    * meantime.
    * @param open - Opens the keys and the group, and restores the state from the store.
    * @throws The errors of `open`, `Waiting.entrance` and `Membership.join`; NODE_ID_TAKEN,
-   *   GROUP_REMOVED.
+   *   GROUP_REMOVED, CLUSTER_VERSIONS_MIXED.
    */
   async enter(open: (place: GroupPlace) => Promise<Replica>): Promise<Joined> {
     const { system } = this;
@@ -209,6 +210,7 @@ export class MemberOpening {
     await node.cluster?.root.enroll(log.self);
     if (await hasOtherNodes(replica)) replica.clockGuard.expectOthers();
     await this.connect(replica, waiting);
+    if (!this.hasJoined) await requireNoOldNodes(replica, this.view);
     let isShown = false;
     return waiting.entrance(copyFrom, () => {
       if (!isShown) this.onGroup(replica);
@@ -273,7 +275,7 @@ export class MemberOpening {
       group: view.groups?.own ?? 0,
       keys: this.trust,
       snapshots: service,
-      refusalOf: (caller) => refusalOf(view, this.trust.removed, caller),
+      refusalOf: (caller) => refusalOf(view.groups, this.trust.removed, caller),
     };
     await node.peers.open(local, view);
   }

@@ -41,6 +41,7 @@ const commandLevels = new Map([
 export const builds = (levelMax: number) => ({
   levelMin: 1,
   levelMax,
+  peerLevelMin: 1,
   initialLevel: 1,
   commandLevels,
 });

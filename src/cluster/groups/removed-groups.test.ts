@@ -6,29 +6,16 @@ import { pause, until } from "../../platform/testing/wait.ts";
 import type { Caller } from "../../replica/api/peer-network.ts";
 import { listChanges } from "../../state/keyspace/slots/group-list.ts";
 import type { ClusterGroups } from "../../storage/log/cluster-groups.ts";
-import type { Member } from "../../storage/log/cluster-log.ts";
 import { TestGroups } from "../testing/groups.ts";
 import { closeAll, TestCluster, untilWaiting } from "../testing/nodes.ts";
 import { refusalOf } from "./removed-groups.ts";
-
-const named = (nodeId: string) => [{ nodeId } as Member];
 
 test.for<[readonly number[], Caller, string | undefined]>([
   [[1], { nodeId: "leaving", group: 1 }, "GROUP_REMOVED"],
   [[1], { nodeId: "new", group: 3 }, undefined],
   [[0, 1], { nodeId: "new", group: 0 }, undefined],
-  [[1], { nodeId: "leaving" }, "PEER_UNREACHABLE"],
-  [[1], { nodeId: "unknown" }, "PEER_UNREACHABLE"],
-  [[1], { nodeId: "staying" }, undefined],
-  [[1], { nodeId: "own" }, undefined],
-  [[], { nodeId: "unknown" }, undefined],
 ])("removed groups: with %j removed, the answer to %j is %s", ([removed, caller, code]) => {
-  const all = [
-    { group: 1, members: named("leaving") },
-    { group: 2, members: named("staying") },
-  ];
-  const view = { groups: { own: 0, all } as unknown as ClusterGroups, members: named("own") };
-  expect(refusalOf(view, removed, caller)?.code).toBe(code);
+  expect(refusalOf({ own: 0 } as ClusterGroups, removed, caller)?.code).toBe(code);
 });
 
 test("removed groups: a node exits, and does not start, once the mark is confirmed", async () => {

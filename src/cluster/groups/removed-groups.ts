@@ -14,7 +14,6 @@ import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Caller } from "../../replica/api/peer-network.ts";
 import { readGroupList } from "../../state/keyspace/slots/group-list.ts";
 import type { ClusterGroups } from "../../storage/log/cluster-groups.ts";
-import type { Member } from "../../storage/log/cluster-log.ts";
 import type { GroupSide } from "./slots/group-side.ts";
 
 const removal = (group: number) => new StrongroomError("GROUP_REMOVED", `group ${group}`);
@@ -22,29 +21,17 @@ const removal = (group: number) => new StrongroomError("GROUP_REMOVED", `group $
 /**
  * Returns the error with which this node refuses a connection from a node of a removed group, or
  * null if the caller may connect.
- * @param view - What this node knows about its own group and the others.
- * @param listed - The numbers of the removed groups, as recorded in this group's log.
+ * @param removed - The numbers of the removed groups, as recorded in this group's log.
  */
 export function refusalOf(
-  view: { readonly groups: ClusterGroups | null; readonly members: readonly Member[] },
-  listed: readonly number[],
-  caller: Caller,
+  groups: ClusterGroups | null,
+  removed: readonly number[],
+  { group }: Caller,
 ): StrongroomError | null {
-  const { groups } = view;
   // Never treat this node's own group as removed. If its data was brought over from another
   // cluster, the list may name a removed group of that cluster that had the same number.
-  const removed = listed.filter((group) => group !== groups?.own);
-  if (groups === null || removed.length === 0) return null;
-  if (caller.group !== undefined)
-    return removed.includes(caller.group) ? removal(caller.group) : null;
-  // A node that runs an older version does not say which group it belongs to. It could belong to a
-  // removed group, so accept it only if it is a known member of a current group.
-  const others = groups.all.filter(({ group }) => !removed.includes(group));
-  const members = [...view.members, ...others.flatMap((one) => one.members)];
-  if (members.some(({ nodeId }) => nodeId === caller.nodeId)) return null;
-  // Use a retryable error, because the caller may be a legitimate node that has only just started,
-  // and that this node will soon see in etcd.
-  return new StrongroomError("PEER_UNREACHABLE", `node ${caller.nodeId} is in no current group`);
+  if (groups === null || group === groups.own) return null;
+  return removed.includes(group) ? removal(group) : null;
 }
 
 /**
