@@ -1,6 +1,5 @@
 /**
- * Recognizes the lines that record a refusal for lack of a login or a permission. The console uses
- * this module too, because a node of 1.0.0-rc.4 does not select these lines itself.
+ * Recognizes the lines that record a refusal for lack of a login or a permission.
  * @module
  */
 

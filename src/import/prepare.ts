@@ -49,7 +49,7 @@ interface GroupState {
   /** The value is 0 if there is none. */
   readonly limitBytes: number;
   readonly policy: string;
-  /** The keys and pages in the index, and their limit. Earlier versions report no limits. */
+  /** The keys and pages in the index, and their limit. */
   readonly records: number;
   readonly recordsMax: number;
   readonly diskFreeBytes: number;

@@ -235,7 +235,7 @@ export class Target {
     const ended = closed(socket.resume());
     if (after === "greeting") {
       const writer = new FrameWriter((frame) => void socket.write(frame));
-      writer.add(frameTypes.greeting, 0, encodeGreeting("fuzz", cluster.view.self.nodeId));
+      writer.add(frameTypes.greeting, 0, encodeGreeting("fuzz", cluster.view.self.nodeId, 0));
       writer.flush();
     }
     socket.end(bytesOf(bytes));

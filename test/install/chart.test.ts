@@ -321,11 +321,6 @@ test("chart: the sentinel port of a single node announces the name of the Servic
   expect(strongroom.containers[0].env).toContainEqual(announce);
 });
 
-test("chart: a pinned image of 1.0.0-rc.4 gets no variable that it would refuse", () => {
-  const values = "tls.existingSecret=tls,image.tag=1.0.0-rc.4";
-  expect(template([...cluster, "--set", values])).not.toContain("AUTO_RELOAD");
-});
-
 test("chart: a KEK that the node would refuse fails before the installation", () => {
   expect(() => template(["--set", "kek.services={aws-kms:x}"])).toThrow(/kek.services/);
 });

@@ -3,7 +3,6 @@
  * @module
  */
 import { useState } from "preact/hooks";
-import { isDenial } from "../../../src/audit/denials.ts";
 import { usePoll } from "../../api/poll.ts";
 import { Field } from "../../ui/controls.tsx";
 import { Badge, Card } from "../../ui/layout.tsx";
@@ -98,7 +97,7 @@ export function AuditLog({
             label={title}
             rowKey={({ key = "" }) => key}
             columns={columns}
-            rows={(onlyDenials ? lines.filter(isDenial) : lines).map(lineOf).filter(fits)}
+            rows={lines.map(lineOf).filter(fits)}
             empty={enabled ? "No event found on this page." : "The audit log is off."}
           />
         )}

@@ -30,7 +30,7 @@ export const peerErrors = {
     kept: "no data was sent",
     todo:
       "check that the address belongs to the right node, and that both nodes run compatible " +
-      "versions; to upgrade from 1.0.0-rc.3 or earlier, stop all nodes first",
+      "versions (see docs/operations/upgrade.md)",
   },
   CLUSTER_VERSIONS_MIXED: {
     retryable: false,

@@ -30,7 +30,8 @@ export async function networkOf(token: MachineToken, keks: readonly Kek[]): Prom
   const tls = new PeerTls(secret);
   secret.fill(0);
   keystore.close();
-  const self = { nodeId: "joining machine" };
+  // A cluster from `cluster init` has only one group.
+  const self = { nodeId: "joining machine", group: 0 };
   const remotes: RemoteNode[] = [];
   return {
     open: unsupported,

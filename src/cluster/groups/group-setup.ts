@@ -20,7 +20,6 @@ import type { JobOptions } from "../../base/job.ts";
 import { definePeerCall } from "../../replica/api/peer-call.ts";
 import { writeRows } from "../../replica/propose/own-write.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { isInheritedRow } from "../../state/acl/directory.ts";
 import { userRules } from "../../state/commands/server/user-rules.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import type { ClusterGroups } from "../../storage/log/cluster-groups.ts";
@@ -78,9 +77,7 @@ function writesFor(replica: Replica, own: Environment, wanted: Environment, sign
       writes.push(() => functionCommand(replica, words, options));
   }
   const before = new Map(own.rows);
-  // A group that runs an older version also sends records that apply only to its own nodes, so
-  // filter those out.
-  const after = new Map(wanted.rows.filter(([name]) => isInheritedRow(name)));
+  const after = new Map(wanted.rows);
   const changes = [...new Set([...before.keys(), ...after.keys()])]
     .map((name) => ({ name, from: before.get(name) ?? "", to: after.get(name) ?? "" }))
     .filter(({ from, to }) => from !== to);

@@ -7,13 +7,7 @@
 import type { Scheduler } from "../../base/ports.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
 import type { Peers } from "../../replica/api/peers.ts";
-import {
-  type Drawback,
-  type Fitness,
-  fitnessWith,
-  type Rank,
-  rank,
-} from "../../replica/api/rank.ts";
+import { type Fitness, fitnessWith, type Rank, rank } from "../../replica/api/rank.ts";
 import { statusCall } from "../../replica/status.ts";
 import { type Member, priorityOf } from "../../storage/log/cluster-log.ts";
 import { inTime } from "../doctor/examination.ts";
@@ -36,23 +30,9 @@ export interface Reply extends Candidate {
   readonly status: NodeStatus;
 }
 
-/**
- * Reads from a node's status how fit the node is to lead. Version 1.0.0-rc.4 does not report its
- * fitness, so for such a node it is derived from the other fields of the status.
- */
-export function fitnessOf(status: NodeStatus): Fitness {
-  const { state, cluster, scrub } = status;
-  if (cluster?.fitness !== undefined) return cluster.fitness;
-  const found: Partial<Record<Drawback, boolean>> = {
-    slow: Boolean(cluster?.speed?.slowness),
-    indexing: status.rebuildsSearch === true,
-    unwanted: cluster?.neverLeads === true,
-    corrupted: (scrub?.corruptedSegments ?? 0) > 0,
-    refusing: status.writesRefused !== undefined,
-    stalled: status.isStoreStalled === true,
-    detached: state !== "serving",
-  };
-  return fitnessWith((Object.keys(found) as Drawback[]).filter((one) => found[one]));
+/** A node that does not state its fitness is never chosen to lead. */
+export function fitnessOf({ cluster }: NodeStatus): Fitness {
+  return cluster?.fitness ?? fitnessWith(["detached"]);
 }
 
 /**

@@ -202,7 +202,7 @@ test("stalled store: no failover goes to a node whose disk is silent", async () 
 test("stalled store: a flush of 25 seconds defers a candidate, but deposes no leader", async () => {
   const nodes = await threeNodes();
   const [a] = nodes;
-  const electionRank = () => a.node.status().cluster?.fitness?.remembered.rank;
+  const electionRank = () => a.node.status().cluster?.fitness.remembered.rank;
   const resume = stall(a);
   await a.run("set", "k", "v");
   await pause(25_000);
@@ -235,7 +235,7 @@ test("stalled store: the role does not go round if all disks are slow", async ()
     await (await leaderOf(nodes)).run("incr", "n");
     await pause(1000);
   }
-  const ranks = nodes.map(({ node }) => node.status().cluster?.fitness?.remembered.rank);
+  const ranks = nodes.map(({ node }) => node.status().cluster?.fitness.remembered.rank);
   expect([termsOf(nodes), ...ranks]).toEqual([1, rank.unable, rank.unable, rank.unable]);
   for (const one of slow) one[Symbol.dispose]();
   await pause(60_000);

@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
 import type { Peers } from "../../replica/api/peers.ts";
+import { fitnessWith } from "../../replica/api/rank.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 import { transferLeadership } from "./transfer.ts";
 
@@ -42,7 +43,10 @@ class Group {
   async statusOf({ nodeId }: Member): Promise<NodeStatus> {
     const role = nodeId === this.writer ? "leader" : "follower";
     const refusal = this.refusing.includes(nodeId) && { writesRefused: "its disk is full" };
-    return { state: this.state, cluster: { role }, ...refusal } as NodeStatus;
+    const fitness = fitnessWith(
+      this.state !== "serving" ? ["detached"] : refusal ? ["refusing"] : [],
+    );
+    return { state: this.state, cluster: { role, fitness }, ...refusal } as NodeStatus;
   }
 
   transferTo(nodeId: string): Promise<void> {

@@ -332,7 +332,7 @@ export class Recovery {
 function requireStored(chosen: Answer, answers: readonly Answer[]): void {
   const { position, generation } = chosen.report;
   const current = answers.filter(({ report }) => report.hasData && report.generation >= generation);
-  const unstored = ({ report: { formerIndex = 0, position } }: Answer): number =>
+  const unstored = ({ report: { formerIndex, position } }: Answer): number =>
     formerIndex > position.index ? formerIndex : 0;
   const applied = Math.max(...current.map(unstored));
   if (applied <= position.index) return;

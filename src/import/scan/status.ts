@@ -70,8 +70,7 @@ export async function statusOf(source: ScanSource, isCluster: boolean): Promise<
   const sections = ["server", "replication", "commandstats"].map((name) => source.info(name));
   const [server, replication, statistics] = await Promise.all(sections);
   const role = /^role:(\w+)/m.exec(replication)?.[1] ?? (await helloField(source.client, "role"));
-  // 1.0.0-rc.3 has the second form.
-  const isFollower = /^strongroom_(leader:0|role:follower)/m.test(replication);
+  const isFollower = /^strongroom_leader:0/m.test(replication);
   if (role === "slave" || role === "replica" || isFollower)
     throw sideError("source", "it is a replica, which may lack writes; use the primary's address");
   const nodes = isCluster ? String(await source.client.call("CLUSTER", "NODES")) : "";

@@ -163,7 +163,7 @@ test.each(withAuthorities)("outgoing TLS: %s refuses a revocation list", async (
 test("outgoing TLS: default authorities vouch for no peer, etcd or empty file", async () => {
   const peer: Client = async (port) => {
     const tls = new PeerTls(Buffer.alloc(32));
-    const node = new RemoteNode(tls, { nodeId: "a" }, { nodeId: "b", host, port });
+    const node = new RemoteNode(tls, { nodeId: "a", group: 0 }, { nodeId: "b", host, port });
     const link = await node.connected();
     await until(() => link.lost);
   };

@@ -65,8 +65,7 @@ export interface PeerKeys {
 /** The node that has opened a connection, according to its greeting. */
 export interface Caller {
   readonly nodeId: string;
-  /** Missing for a node of 1.0.0-rc.4, and for a machine that is about to join. */
-  readonly group?: number | undefined;
+  readonly group: number;
 }
 
 /** What the transport needs to know about this node. */
@@ -74,7 +73,7 @@ export interface LocalPeer {
   /** Other nodes connect to this id, and are refused if another node has taken over the address. */
   readonly nodeId: string;
   /** Named in the greeting of each connection that this node opens. */
-  readonly group?: number;
+  readonly group: number;
   /**
    * The reason to refuse a node although it knows the key, or null. Open connections are checked
    * again whenever `keys` reports a change.

@@ -10,8 +10,8 @@ export interface PositionReport {
   readonly position: Position;
   /** For each position in the request, true if the node has passed it. */
   readonly contains: readonly boolean[];
-  /** See `ProgressFile.formerIndex`. Older versions omit it. */
-  readonly formerIndex?: number;
+  /** See `ProgressFile.formerIndex`. */
+  readonly formerIndex: number;
   /** The generation in the node's keyring file. */
   readonly generation: number;
   /** True if the node's history has reached the encrypted log. */

@@ -108,8 +108,7 @@ export function findClientPort(disk: Disk, stateDir: string, dataDir: string): C
   // Another program may have taken the port of a killed node, and would receive the password.
   if (!isAlive(pid)) throw new StrongroomError("ADMIN_NOT_RUNNING", dataDir);
   if (typeof clients?.host === "string") return clients;
-  const detail = "the node accepts no clients yet, or runs an older version and needs a URL";
-  throw new StrongroomError("CLIENT_CONNECT_FAILED", detail);
+  throw new StrongroomError("CLIENT_CONNECT_FAILED", "the node accepts no clients yet");
 }
 
 /**

@@ -10,7 +10,7 @@ import type { ClusterMembership } from "../../replica/api/peer-api.ts";
 import { definePeerCall } from "../../replica/api/peer-call.ts";
 import type { Peers } from "../../replica/api/peers.ts";
 import { liveOthers, type Member } from "../../storage/log/cluster-log.ts";
-import type { GroupMessaging, Relay, RelayEvents, RelayedSession } from "../redis/cluster-api.ts";
+import type { FirstSession, GroupMessaging, Relay, RelayEvents } from "../redis/cluster-api.ts";
 import { groupCalls } from "../redis/commands/peer-calls.ts";
 import type { ClusterServices, ServerContext } from "../redis/context.ts";
 import type { RedisServer } from "../redis/server/server.ts";
@@ -134,7 +134,7 @@ export class ClusterConnections implements ClusterServices, RelayNetwork {
       );
   }
 
-  relay(session: RelayedSession, events: RelayEvents): Relay {
+  relay(session: FirstSession, events: RelayEvents): Relay {
     const relay = new OutgoingRelay(this, session, events);
     this.relays.add(relay);
     return relay;

@@ -13,26 +13,25 @@ interface Greeting {
   /** Ids of the node that connects, and of the node that it wants to reach. */
   readonly from: string;
   readonly to: string;
-  /** See `Caller.group`. */
-  readonly group: number | undefined;
+  /** The group of the node that connects. */
+  readonly group: number;
 }
 
-export function encodeGreeting(from: string, to: string, group?: number): Buffer {
+export function encodeGreeting(from: string, to: string, group: number): Buffer {
   return Buffer.from(JSON.stringify({ version, from, to, group } satisfies Greeting));
 }
 
 /**
  * @returns the node that connects.
- * @throws PEER_REFUSED if the connection is not meant for the node `self`.
+ * @throws PEER_REFUSED if the versions are incompatible, or the connection is not meant for `self`.
  */
 export function checkGreeting(payload: Buffer, self: string): Caller {
   const greeting = (JSON.parse(payload.toString()) ?? {}) as Greeting;
-  if (greeting.version !== version) {
+  if (greeting.version !== version || !Number.isInteger(greeting.group)) {
     // The other node shows this text, and may not know any more specific error code.
     const detail =
-      `node ${greeting.from} uses protocol version ${greeting.version} and node ${self} uses ` +
-      `${version}, so they cannot run in one cluster; no data was lost; stop all nodes of the ` +
-      "older version, and then start them with the newer one";
+      `the versions of node ${greeting.from} and node ${self} cannot run in one cluster; no data ` +
+      "was lost; stop all nodes of the older version, and then start them with the newer one";
     throw new StrongroomError("PEER_REFUSED", detail);
   }
   if (greeting.to !== self || greeting.from === self)

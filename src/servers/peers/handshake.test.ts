@@ -4,12 +4,15 @@ import { FrameReader } from "./frames.ts";
 import { checkGreeting, encodeGreeting } from "./greeting.ts";
 import { PeerTls } from "./tls.ts";
 
-test("greeting: the version, the receiver and the sender are each checked", () => {
+test("greeting: the version, the receiver, the sender and its group are each checked", () => {
   const valid = JSON.parse(String(encodeGreeting("a", "b", 2)));
   const check = (change: object) =>
     checkGreeting(Buffer.from(JSON.stringify({ ...valid, ...change })), "b");
   expect(check({})).toEqual({ nodeId: "a", group: 2 });
-  expect(check({ group: undefined })).toEqual({ nodeId: "a" });
+  expect(check({ group: 0 })).toEqual({ nodeId: "a", group: 0 });
+  // Without its group, a node of a removed group could not be recognized.
+  for (const group of [undefined, null, "2"])
+    expect(() => check({ group })).toThrow(/PEER_REFUSED.*cannot run in one cluster/);
   for (const change of [{ version: 2 }, { version: 99 }, { to: "c" }, { from: "b" }])
     expect(() => check(change)).toThrow("PEER_REFUSED");
 });

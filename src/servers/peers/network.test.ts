@@ -32,7 +32,7 @@ afterEach(async () => {
   for (const each of opened.splice(0)) await each.close();
 });
 
-type Answers = Omit<LocalPeer, "nodeId" | "keys">;
+type Answers = Omit<LocalPeer, "nodeId" | "keys" | "group"> & { readonly group?: number };
 
 const calls: Answers = {
   answer: async (request) => {
@@ -80,7 +80,7 @@ async function node(nodeId: string, port: number, sharedKey = key, answers = cal
   const network = new PeerConnections({ host, port });
   opened.push(network);
   const keys = new TestKeys(sharedKey);
-  await network.open({ nodeId, keys, ...answers });
+  await network.open({ nodeId, keys, group: 0, ...answers });
   return Object.assign(network, { keys });
 }
 

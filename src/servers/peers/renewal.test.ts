@@ -62,6 +62,7 @@ beforeEach(async () => {
     node.isBusy = () => true;
     await node.open({
       nodeId: "ab"[at],
+      group: 0,
       keys: { keysOf: () => keys, reread: () => {}, onChange: (run) => void watchers.push(run) },
       answer: async (request) => request,
       snapshots: { async *snapshot() {} },

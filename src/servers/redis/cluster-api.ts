@@ -39,9 +39,9 @@ export interface RelayedSession {
   readonly user: string;
   /** See `UserDirectory.generationOf`. */
   readonly generation: string;
-  /** As in `Session`, for searches across groups. 1.0.0-rc.4 omits both. */
-  readonly passwordDigest?: string | null;
-  readonly usesCertificate?: boolean;
+  /** As in `Session`, for searches across groups. */
+  readonly passwordDigest: string | null;
+  readonly usesCertificate: boolean;
   /** Addresses of the connection between the client and its node. */
   readonly address: string;
   readonly localAddress: string;
@@ -50,8 +50,11 @@ export interface RelayedSession {
   readonly protocol: 2 | 3;
   /** The leader tracks the reads of a client that caches values. */
   readonly tracking: TrackedReads | null;
-  /** Only when the relay opens. A node that omits them does not understand `sentScripts`. */
-  readonly scripts?: readonly SentScript[];
+}
+
+/** What the leader is told when a relay opens. */
+export interface FirstSession extends RelayedSession {
+  readonly scripts: readonly SentScript[];
 }
 
 /** What the two ends of a relay tell each other about watches. See `SharedWatches`. */
@@ -182,7 +185,7 @@ export interface ClusterAccess {
   /** Resolves once the responsive nodes of the group send their MONITOR lines to this one. */
   monitorOthers(): Promise<unknown>;
   /** Finds the leader and connects to it, then calls `opened` or `closed`. */
-  relay(session: RelayedSession, events: RelayEvents): Relay;
+  relay(session: FirstSession, events: RelayEvents): Relay;
   /** Sends a message to the subscribers on the nodes of all other groups. */
   publishBeyond(channel: string, message: Buffer): void;
   /** Resolves once the responsive nodes of the group count the current subscribers of this one. */

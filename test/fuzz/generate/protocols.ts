@@ -7,7 +7,7 @@ import { keyCalls } from "../../../src/cluster/keyring/key-forwarding.ts";
 import { frameTypes } from "../../../src/servers/peers/frames.ts";
 import { encodeAnswered, toFollower } from "../../../src/servers/peers/relay/messages.ts";
 import { serviceNumbers } from "../../../src/servers/peers/services.ts";
-import type { RelayedSession } from "../../../src/servers/redis/cluster-api.ts";
+import type { FirstSession } from "../../../src/servers/redis/cluster-api.ts";
 import type { Choices } from "../../differential/random.ts";
 import { encodeRequest } from "../../differential/wire.ts";
 import type { NodeNumber, Step } from "../steps.ts";
@@ -25,11 +25,14 @@ import {
 
 const byte = (value: number): string => String.fromCharCode(value);
 
-const session: RelayedSession = {
+const session: FirstSession = {
   origin: { nodeId: "n", id: 1 },
   noTouch: false,
   user: "default",
   generation: "",
+  passwordDigest: null,
+  usesCertificate: false,
+  scripts: [],
   address: "127.0.0.1:1",
   localAddress: "127.0.0.1:2",
   name: "",
@@ -185,7 +188,12 @@ export class Protocols {
     const { c } = this;
     const streams = c.list(1 + c.below(3), () => this.stream()).join("");
     if (!c.once(6)) return { kind: "peer", node, after: "greeting", bytes: streams };
-    const greeting = this.json({ version: protocolVersion, from: "x", to: `node-${node}` });
+    const greeting = this.json({
+      version: protocolVersion,
+      from: "x",
+      to: `node-${node}`,
+      group: 0,
+    });
     const bytes = this.frame(frameTypes.greeting, 0, greeting) + streams;
     return { kind: "peer", node, after: c.once(4) ? "nothing" : "tls", bytes };
   }

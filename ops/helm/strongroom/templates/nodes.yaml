@@ -121,9 +121,7 @@ spec:
             - { name: STRONGROOM_TLS_KEY, value: /etc/strongroom/tls/tls.key }
             {{- end }}
             {{- $reloads := "STRONGROOM_TLS_AUTO_RELOAD_INTERVAL" }}
-            {{- /* A pinned older image would refuse the variable. */}}
-            {{- $isOlder := regexMatch "^1\\.0\\.0-rc\\.[1-4]$" (toString .Values.image.tag) }}
-            {{- if and (or .Values.tls.existingSecret .Values.console.tlsSecret) (not $isOlder) (not (contains $reloads (toJson .Values.env))) }}
+            {{- if and (or .Values.tls.existingSecret .Values.console.tlsSecret) (not (contains $reloads (toJson .Values.env))) }}
             - { name: {{ $reloads }}, value: "10" }
             {{- end }}
             {{- if .Values.sqs.enabled }}

@@ -4,6 +4,7 @@
 import { expect, test } from "vitest";
 import { LocalPeers } from "../../../node/testing/local-peers.ts";
 import { systemScheduler } from "../../../platform/process/scheduler.ts";
+import type { PeerCall } from "../../../replica/api/peer-call.ts";
 import type { LocalPeer } from "../../../replica/api/peer-network.ts";
 import type { Peers, Topology } from "../../../replica/api/peers.ts";
 import type { MovedKey } from "../../../state/commands/server/moved-keys.ts";
@@ -52,6 +53,7 @@ async function connected() {
   );
   return {
     side,
+    peers: source.peers,
     remote: new RemoteSide(groupCallsOf(source.peers, source.groups, systemScheduler), 1),
   };
 }
@@ -83,6 +85,18 @@ test("group calls: a request with wrong types is refused", async () => {
   ];
   for (const request of requests) await expect(request()).rejects.toThrow("FORMAT_RANGE");
   expect(side.calls).toEqual([]);
+});
+
+test("group calls: a migration must say whether the groups are compared", async () => {
+  const { peers } = await connected();
+  const call = slotCalls.find(({ name }) => name === "slots.begin") as PeerCall<
+    never,
+    object,
+    number
+  >;
+  const begin = (more: object) => peers.atGroup(1, call, { target: 3, slots: "7", ...more });
+  await expect(begin({})).rejects.toThrow("FORMAT_RANGE");
+  for (const compares of [true, false]) expect(await begin({ compares })).toBe(307);
 });
 
 test("group calls: polling for a new owner ends when the caller gives up", async () => {

@@ -76,9 +76,9 @@ interface BeginRequest {
   readonly slots: string;
   /**
    * Whether the two groups must have the same users, functions and settings. It is false if the
-   * operator has passed `--force`, and absent if the caller runs version 1.0.0-rc.4.
+   * operator has passed `--force`.
    */
-  readonly compares?: boolean;
+  readonly compares: boolean;
 }
 
 const beginCall = definePeerCall(
@@ -86,7 +86,8 @@ const beginCall = definePeerCall(
   writes,
   (group: LocalGroup, { target, slots, compares }: BeginRequest) => {
     requireValid(Number.isInteger(target) && typeof slots === "string");
-    return group.begin(target, parseSlots(slots), compares === true);
+    requireValid(typeof compares === "boolean");
+    return group.begin(target, parseSlots(slots), compares);
   },
 );
 

@@ -112,7 +112,7 @@ export class ClusterSearch implements SearchGroups {
     login: LoginMethod | undefined,
   ): Pick<GroupCommand, "userName" | "credentials"> {
     const user = userName === null ? undefined : this.engine().users.get(userName);
-    if (user === undefined) return { userName };
+    if (user === undefined) return { userName, credentials: undefined };
     const { enabled, nopass, passwords } = user;
     const { passwordDigest = null, usesCertificate = false } = login ?? {};
     const credentials = { enabled, nopass, passwords, passwordDigest, usesCertificate };

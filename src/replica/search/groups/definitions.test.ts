@@ -180,6 +180,21 @@ test.each([
   if (!may) expect(await cluster.at(1).keys("i", "*")).toHaveLength(20);
 });
 
+test("groups: a user's command is refused without credentials, unlike the node's own", async () => {
+  const cluster = await SearchCluster.open();
+  await fill(cluster);
+  await cluster.at(0).setUp(create);
+  const { local } = replicaOf(cluster.nodes[1]).search.groups;
+  const part = local.part.bind(local);
+  let userName: string | null = "default";
+  vi.spyOn(local, "part").mockImplementation((command) =>
+    part({ ...command, userName, credentials: undefined }),
+  );
+  expect(await cluster.at(0).send("FT.SEARCH i *")).toMatch(/^-NOPERM/);
+  userName = null;
+  expect(await cluster.at(0).keys("i", "*")).toHaveLength(20);
+});
+
 test("groups: transactions refuse search commands", async () => {
   const cluster = await SearchCluster.open();
   const { exec } = cluster.nodes[0];

@@ -157,7 +157,7 @@ export class LocalGroup {
       throw new CommandError(
         `NOPERM User ${userName} does not exist in every group of the cluster`,
       );
-    if (credentials !== undefined && !accepts(user, credentials))
+    if (credentials === undefined || !accepts(user, credentials))
       throw new CommandError(
         `NOPERM User ${userName} has credentials that are not valid in every group of the ` +
           "cluster; change the user in all groups, or run `strongroom cluster sync-users`",

@@ -13,8 +13,8 @@ export type Credentials = Pick<User, "enabled" | "nopass" | "passwords"> & Login
 export interface GroupCommand extends PartsRequest {
   /** Null for a command of the node itself. */
   readonly userName: string | null;
-  /** Those of the user in the asking group. Absent without a user, and from 1.0.0-rc.4. */
-  readonly credentials?: Credentials;
+  /** Those of the user in the asking group. A command with a user is refused without them. */
+  readonly credentials: Credentials | undefined;
   /** The largest part that the leader may send. */
   readonly bytesMax: number;
 }

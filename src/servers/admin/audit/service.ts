@@ -87,7 +87,7 @@ class Nodes {
       return await cluster.peers.atGroup<In, Out>(group, call, ...([request] as never));
     } catch (error) {
       if (!isStrongroomError(error, "PEER_BEHIND")) throw error;
-      const why = `the leader of group ${group} is starting, or still runs 1.0.0-rc.4`;
+      const why = `the leader of group ${group} is starting`;
       throw new StrongroomError("AUDIT_RULE_REFUSED", why);
     }
   }
@@ -101,8 +101,7 @@ class Nodes {
     try {
       return await cluster.peers.atNode(node, searchCall, search, { signal });
     } catch (error) {
-      if (isStrongroomError(error, "PEER_BEHIND"))
-        throw notSearched("it is starting, or runs 1.0.0-rc.4, which records no access to data");
+      if (isStrongroomError(error, "PEER_BEHIND")) throw notSearched("it is starting");
       throw isStrongroomError(error, "PEER_UNREACHABLE") ? notSearched("it is not running") : error;
     }
   }

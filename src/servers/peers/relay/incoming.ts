@@ -9,7 +9,7 @@
 import { StrongroomError } from "../../../base/errors.ts";
 import { outputGate } from "../../../base/output-gate.ts";
 import type { Chunk } from "../../../resp/pool.ts";
-import type { RelayedSession, WatchMessage } from "../../redis/cluster-api.ts";
+import type { FirstSession, RelayedSession, WatchMessage } from "../../redis/cluster-api.ts";
 import type { Connection } from "../../redis/connection/connection.ts";
 import { SharedWatches } from "../../redis/connection/shared-watches.ts";
 import type { Transport } from "../../redis/connection-api.ts";
@@ -19,6 +19,7 @@ import type { Service } from "../services.ts";
 import type { PeerStream, StreamEvents } from "../stream.ts";
 import {
   changedHead,
+  decodeFirstSession,
   decodeSession,
   decodeWatches,
   encodeAnswered,
@@ -48,8 +49,6 @@ class IncomingRelay implements Transport, StreamEvents {
   private readonly stream: PeerStream;
   private readonly connection: Connection;
   private readonly watches: SharedWatches;
-  /** False if the other node has an older version. */
-  private readonly keepsScripts: boolean;
   private readonly unsent = new Pieces(repliesHead, partHead);
   /** Changed keys that have not been reported to the other node. Null means all keys. */
   private changes: string[] | null = [];
@@ -66,7 +65,7 @@ class IncomingRelay implements Transport, StreamEvents {
   /** The client has closed its side. A blocking command must not take an element for it. */
   private isAbandoned = false;
 
-  constructor(server: RedisServer, session: RelayedSession, stream: PeerStream) {
+  constructor(server: RedisServer, session: FirstSession, stream: PeerStream) {
     this.server = server;
     this.stream = stream;
     this.origin = session.origin;
@@ -74,8 +73,7 @@ class IncomingRelay implements Transport, StreamEvents {
     this.localAddress = session.localAddress;
     this.connection = addRelayed(server, this, session);
     this.watches = new SharedWatches(server, this.connection.session, this);
-    this.keepsScripts = session.scripts !== undefined;
-    for (const script of session.scripts ?? []) this.connection.sentScripts?.add(script);
+    for (const script of session.scripts) this.connection.sentScripts?.add(script);
     this.connection.sentScripts?.takeNew();
     this.acknowledge();
   }
@@ -133,7 +131,7 @@ class IncomingRelay implements Transport, StreamEvents {
 
   flush(): void {
     outputGate.assertOpen();
-    const scripts = this.keepsScripts && this.connection.sentScripts?.takeNew();
+    const scripts = this.connection.sentScripts?.takeNew();
     if (scripts) this.stream.send(scriptsHead, Buffer.from(JSON.stringify(scripts)));
     this.untaken = this.connection.writer.pending;
     this.connection.writer.drain(this.take);
@@ -218,7 +216,7 @@ class IncomingRelay implements Transport, StreamEvents {
 /** The service that accepts other nodes' clients. A node that is not the leader rejects them. */
 export function relayService(server: RedisServer): Service {
   return (request, stream) => {
-    const session = decodeSession(request);
+    const session = decodeFirstSession(request);
     if (!server.relays && !server.isStopping) return new IncomingRelay(server, session, stream);
     stream.close(new StrongroomError("PEER_UNREACHABLE", "this node is not the leader"));
     return { message: () => {}, closed: () => {} };

@@ -4,6 +4,7 @@ import {
   decodeAnswered,
   decodeChanged,
   decodeDrain,
+  decodeFirstSession,
   decodeSession,
   decodeWatches,
   encodeAnswered,
@@ -22,6 +23,8 @@ test("relay messages: a session is refused if any field is missing or has anothe
     origin: { nodeId: "n", id: 1 },
     noTouch: false,
     generation: "",
+    passwordDigest: null,
+    usesCertificate: false,
   };
   expect(decodeSession(json(whole))).toEqual(whole);
   const wrong = [undefined, -1, 0.5, 1000, [1], {}].flatMap((value) => [
@@ -34,6 +37,8 @@ test("relay messages: a session is refused if any field is missing or has anothe
   const origins = [null, 1, { nodeId: "n" }, { id: 1 }, { nodeId: "n", id: 2 ** 53 }];
   for (const one of [null, ...wrong, ...origins.map((origin) => ({ ...whole, origin }))])
     expect(() => decodeSession(json(one)), JSON.stringify(one)).toThrow("PEER_REFUSED");
+  expect(decodeFirstSession(json({ ...whole, scripts: [] }))).toEqual({ ...whole, scripts: [] });
+  expect(() => decodeFirstSession(json(whole))).toThrow("PEER_REFUSED");
 });
 
 test("relay messages: the leader can name only texts as keys, and a database that exists", () => {

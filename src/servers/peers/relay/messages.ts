@@ -10,7 +10,7 @@
 //                    changed   3 | names of changed keys in JSON, one character per byte; null: all
 //                    drain     4 | a command, if any: (length u32 | word)*
 //                    watches   5 | as above
-//                    scripts   6 | SentScripts in JSON, if the first session had `scripts`
+//                    scripts   6 | SentScripts in JSON
 //
 // The first message of the leader is `answered` for 0 messages: it accepts the client.
 /**
@@ -23,7 +23,12 @@ import { StrongroomError } from "../../../base/errors.ts";
 import type { WatchMark } from "../../../replica/api/engine-api.ts";
 import type { SentScript } from "../../../replica/api/sent-scripts.ts";
 import { databasesMax } from "../../../state/keyspace/encoding-limits.ts";
-import type { RelayedSession, TrackedReads, WatchMessage } from "../../redis/cluster-api.ts";
+import type {
+  FirstSession,
+  RelayedSession,
+  TrackedReads,
+  WatchMessage,
+} from "../../redis/cluster-api.ts";
 
 export const toLeader = { commands: 0, session: 1, ended: 2, watches: 5 } as const;
 export const toFollower = {
@@ -97,10 +102,18 @@ export function decodeSession(json: Buffer): RelayedSession {
     typeof noTouch === "boolean" &&
     isTexts([user, generation, address, localAddress, name]) &&
     isDatabase(db) &&
-    (session.scripts === undefined || isScripts(session.scripts)) &&
+    (session.passwordDigest === null || typeof session.passwordDigest === "string") &&
+    typeof session.usesCertificate === "boolean" &&
     (protocol === 2 || protocol === 3) &&
     (tracking === null || isTracking(tracking));
   if (!isValid) throw refused("settings");
+  return session;
+}
+
+/** @throws PEER_REFUSED; SyntaxError if it is not JSON. */
+export function decodeFirstSession(json: Buffer): FirstSession {
+  const session = decodeSession(json) as FirstSession;
+  if (!isScripts(session.scripts)) throw refused("scripts");
   return session;
 }
 

@@ -10,7 +10,13 @@ import { withTimeout } from "../../../base/timeout.ts";
 import { systemScheduler } from "../../../platform/process/scheduler.ts";
 import type { ClusterView } from "../../../replica/api/peer-api.ts";
 import type { Member } from "../../../storage/log/cluster-log.ts";
-import type { Relay, RelayEvents, RelayedSession, WatchMessage } from "../../redis/cluster-api.ts";
+import type {
+  FirstSession,
+  Relay,
+  RelayEvents,
+  RelayedSession,
+  WatchMessage,
+} from "../../redis/cluster-api.ts";
 import type { PeerLink } from "../link.ts";
 import { serviceNumbers } from "../services.ts";
 import type { PeerStream, StreamEvents } from "../stream.ts";
@@ -65,7 +71,7 @@ export interface RelayNetwork {
 
 export class OutgoingRelay implements Relay, StreamEvents {
   private readonly network: RelayNetwork;
-  private readonly session: RelayedSession;
+  private readonly session: FirstSession;
   private readonly events: RelayEvents;
   private readonly commands = new Pieces(commandsHead);
   private stream: PeerStream | null = null;
@@ -78,7 +84,7 @@ export class OutgoingRelay implements Relay, StreamEvents {
   /** The size of the commands since the leader's last message. */
   private awaitedBytes = 0;
 
-  constructor(network: RelayNetwork, session: RelayedSession, events: RelayEvents) {
+  constructor(network: RelayNetwork, session: FirstSession, events: RelayEvents) {
     this.network = network;
     this.session = session;
     this.events = events;

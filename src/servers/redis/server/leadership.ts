@@ -122,7 +122,7 @@ export function applySession(
   relayed: RelayedSession,
 ): void {
   const { name, db, protocol, user, generation, tracking, noTouch } = relayed;
-  const { passwordDigest = null, usesCertificate = false } = relayed;
+  const { passwordDigest, usesCertificate } = relayed;
   // This node may already know that the user was deleted, in which case nothing is allowed.
   const found = users.generationOf(user) === generation ? users.get(user) : undefined;
   if (found === undefined) host.later(0, () => connection.revoke());
