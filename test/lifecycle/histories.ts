@@ -98,8 +98,8 @@ async function restored(operator: Operator): Promise<void> {
 }
 
 /** The feature level stays that of the release until the walk chooses `upgrade`. */
-async function createdByRelease(operator: Operator, release: "first" | "second"): Promise<void> {
-  operator.cluster.hasOwnEtcd = release === "second";
+async function createdByRelease(operator: Operator, release: "rc.1" | "rc.2"): Promise<void> {
+  operator.cluster.hasOwnEtcd = release === "rc.2";
   operator.cluster.clientMode = "cluster";
   const nodes = operator.cluster.addMissing(0);
   const old = oldRelease(release);
@@ -115,7 +115,7 @@ export const histories: Readonly<Record<string, Procedure>> = {
   migrated,
   converted,
   restored,
-  "rc.1": (operator) => createdByRelease(operator, "first"),
-  "rc.2": (operator) => createdByRelease(operator, "second"),
+  "rc.1": (operator) => createdByRelease(operator, "rc.1"),
+  "rc.2": (operator) => createdByRelease(operator, "rc.2"),
   "own-etcd": convertedByInit,
 };

@@ -14,13 +14,12 @@ import { program } from "../../support/program.ts";
 import { requireAlarm } from "../checks.ts";
 import { adminOf, type Cluster } from "../cluster.ts";
 import type { Operator } from "../operator.ts";
-import { preferStored } from "../settings.ts";
 
-/** The path of the program of 1.0.0-rc.1, rc.2, rc.3 or rc.4. */
-export function oldRelease(which: "first" | "second" | "third" | "fourth"): string {
+/** The path of the program of a release, such as "rc.5". */
+export function oldRelease(release: string): string {
   const script = join(import.meta.dirname, "../../../scripts/old-release.sh");
   return String(
-    execFileSync("sh", [script, which], { stdio: ["ignore", "pipe", "inherit"] }),
+    execFileSync("sh", [script, release], { stdio: ["ignore", "pipe", "inherit"] }),
   ).trim();
 }
 
@@ -85,33 +84,19 @@ export async function restartInTurn(cluster: Cluster): Promise<void> {
   await Promise.all(restarts);
 }
 
-/** Stops or kills all running nodes, and only then starts them with this program. */
-export async function restartTogether(
-  { cluster, choices }: Operator,
-  next = program,
-  kills = choices.once(2),
-): Promise<void> {
+/** Stops or kills all running nodes, and only then starts them with this version's program. */
+export async function restartTogether({ cluster, choices }: Operator): Promise<void> {
   const nodes = cluster.running;
-  if (!kills) await Promise.all(nodes.map((node) => cluster.stop(node)));
+  if (choices.once(2)) await Promise.all(nodes.map((node) => cluster.stop(node)));
   await cluster.kill(nodes);
-  for (const node of nodes) node.program = next;
+  for (const node of nodes) node.program = program;
   await cluster.start(nodes);
 }
 
-/**
- * At an old feature level, the cluster first returns to the release of that level, which must cope
- * with all that has happened. At the newest level, this is the upgrade to a patch release.
- */
+/** The upgrade to a patch release, which also raises the level of a database from an old one. */
 export async function upgrade(operator: Operator): Promise<void> {
-  const { cluster, writer } = operator;
-  const level = (await adminOf(await operator.pick()).status()).node.featureLevel;
-  if (level <= 2) {
-    // The guide says to remove the settings that the old release does not know.
-    for (const node of cluster.nodes) if (node.settings === preferStored) node.settings = {};
-    await restartTogether(operator, oldRelease(level === 1 ? "first" : "second"));
-    await writer.check();
-    await restartTogether(operator);
-  } else await restartInTurn(cluster);
+  const { cluster } = operator;
+  await restartInTurn(cluster);
   await operator.change("upgrade", { needsAll: /UPGRADE_REFUSED/ });
   for (const node of cluster.running)
     await cluster.site.eventually(`${node.name} is at the newest level`, async () => {

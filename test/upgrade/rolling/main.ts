@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { randomInt } from "node:crypto";
 import { existsSync, rmSync } from "node:fs";
 import { Argument, Command } from "commander";
-import { candidates, Run } from "./run.ts";
+import { oldestRolling, Run, releases } from "./run.ts";
 import { scenarios } from "./scenarios.ts";
 
 const names = Object.keys(scenarios);
@@ -19,13 +19,15 @@ const command = new Command("npm run test:upgrade --")
   .addArgument(new Argument("[scenario...]", "run only these").choices(names))
   .option("--seed <n>", "seed of the random commands", Number, randomInt(1_000_000))
   .option("--keys <n>", "load this many more keys, and verify them", Number, 0)
-  .option("--from <release>", "rc.1 to rc.4, or a built checkout of a later version", "rc.4")
+  .option("--from <release>", `${releases.join(", ")}, or a built checkout`, releases.at(-1))
   .parse();
 const { seed, keys, from } = command.opts<{ seed: number; keys: number; from: string }>();
-if (!candidates.has(from) && !existsSync(`${from}/scripts/program.sh`))
-  command.error("--from must be rc.1, rc.2, rc.3, rc.4, or the directory of a built checkout");
-const oldestFor: Record<string, string> = { "own-etcd": "rc.2", standby: "rc.4" };
-const possible = names.filter((name) => !candidates.has(from) || from >= (oldestFor[name] ?? ""));
+if (!releases.includes(from) && !existsSync(`${from}/scripts/program.sh`))
+  command.error(`--from must be ${releases.join(", ")}, or the directory of a built checkout`);
+const oldestFor: Record<string, string> = { "own-etcd": "rc.2", standby: oldestRolling };
+const possible = names.filter(
+  (name) => !releases.includes(from) || from >= (oldestFor[name] ?? ""),
+);
 const tooNew = command.args.find((name) => !possible.includes(name));
 if (tooNew !== undefined)
   command.error(`The scenario ${tooNew} needs --from ${oldestFor[tooNew]} or a later version`);

@@ -28,12 +28,9 @@ import { failureTimeoutMs, keyIn, randomUser, Traffic } from "./traffic.ts";
 export type Version = "old" | "new";
 
 /** The releases that can be built from the history. */
-export const candidates = new Map<string, Parameters<typeof oldRelease>[0]>([
-  ["rc.1", "first"],
-  ["rc.2", "second"],
-  ["rc.3", "third"],
-  ["rc.4", "fourth"],
-]);
+export const releases = ["rc.1", "rc.2", "rc.3", "rc.4", "rc.5"];
+/** Nodes of earlier releases cannot run beside this version, and nothing can return to them. */
+export const oldestRolling = "rc.5";
 
 const programIn = (checkout: string): string =>
   String(execFileSync("sh", [`${checkout}/scripts/program.sh`])).trim();
@@ -57,10 +54,10 @@ export class Run {
   private readonly hasBallast: boolean;
 
   constructor(seed: number, from: string, keys: number) {
-    const release = candidates.get(from);
+    const isRelease = releases.includes(from);
     this.hasBallast = keys > 0;
-    this.isRolling = release === undefined || release === "fourth";
-    this.programs = { old: release ? oldRelease(release) : programIn(from), new: program };
+    this.isRolling = !isRelease || from >= oldestRolling;
+    this.programs = { old: isRelease ? oldRelease(from) : programIn(from), new: program };
     const { cluster } = this;
     const size = { ...noBallast, keys };
     this.site.passMs = passMsOf(size);
@@ -109,10 +106,6 @@ export class Run {
     return this.level === thisBuild.levelMax;
   }
 
-  private runsFirstRelease(node: Node): boolean {
-    return this.level === 1 && node.program === this.programs.old;
-  }
-
   /** @param work - Runs while the node is stopped. */
   async restart(node: Node, work: () => Promise<void>): Promise<void> {
     const { cluster, site, traffic } = this;
@@ -122,8 +115,6 @@ export class Run {
       await work();
       cluster.launch(node);
       await cluster.untilState(node, "serving");
-      // The guide explains why `/readyz` is unreliable in that version.
-      if (this.runsFirstRelease(node)) return;
       await site.eventually(`${node.name} is ready`, async () => {
         const response = await fetch(`http://${node.host}:${healthPort}/readyz`);
         assert.equal(response.status, 200, await response.text());
@@ -135,11 +126,13 @@ export class Run {
       );
   }
 
-  /** @param kills - Ends the processes with SIGKILL if they all have to stop. */
-  async installEverywhere(version: Version, kills = false): Promise<void> {
-    const { cluster, operator, traffic } = this;
-    if (!this.isRolling)
-      return traffic.duringOutage(() => restartTogether(operator, this.programs[version], kills));
+  /** The upgrade from a release that cannot run beside this version. */
+  installTogether(): Promise<void> {
+    return this.traffic.duringOutage(() => restartTogether(this.operator));
+  }
+
+  async installInTurn(version: Version): Promise<void> {
+    const { cluster } = this;
     for (const group of cluster.groups) {
       const leader = await cluster.leaderOf(group);
       const followers = cluster.runningIn(group).filter((node) => node !== leader);

@@ -50,40 +50,15 @@ async function copyAcrossVersions(run: Run, version: Version): Promise<void> {
   await operator.run(`cluster remove ${id}`, { at });
 }
 
-/** One node starts with the other version. The rest keep serving, and its data stays usable. */
-async function refuseMixing(run: Run, version: Version): Promise<void> {
-  const { cluster, operator, site } = run;
+/** A node that gets the new version too early must refuse to start until the old ones stop. */
+async function upgradeTogether(run: Run): Promise<void> {
+  const { cluster, operator, site, traffic } = run;
+  if (cluster.isSingleNode) return run.installTogether();
   const node = await operator.pick(0);
-  const { program } = node;
-  await run.restart(node, async () => {
-    node.program = run.programs[version];
-    if (version === "new" && !cluster.hasOwnEtcd) {
-      const serving = operator.run(`serve --config ${node.config}`, { at: node });
-      await assert.rejects(serving, /CLUSTER_VERSIONS_MIXED/);
-    } else {
-      // An old node keeps waiting, and a supervisor keeps its etcd member running.
-      const leader = await cluster.leaderOf(0);
-      cluster.launch(node);
-      await site.eventually("the refusal is logged", async () => {
-        if (version === "old") assert.match(site.logOf(node.name), /cannot run in one cluster/);
-        assert.match(
-          site.logOf((version === "old" ? leader : node).name),
-          /CLUSTER_VERSIONS_MIXED/,
-        );
-      });
-      await cluster.kill([node]);
-    }
-    node.program = program;
-  });
-}
-
-/** The refusal must leave the data directory usable. */
-async function refuseDowngrade(run: Run): Promise<void> {
-  const { cluster, operator, site } = run;
-  const node = await operator.pick();
-  const refusal = /FEATURE_LEVEL_UNSUPPORTED/;
-  await run.restart(node, async () => {
-    node.program = run.programs.old;
+  await traffic.duringRestart(node, async () => {
+    await cluster.stop(node);
+    node.program = run.programs.new;
+    const refusal = /CLUSTER_VERSIONS_MIXED/;
     if (cluster.hasOwnEtcd) {
       // The supervisor does not exit, because it keeps its etcd member running.
       cluster.launch(node);
@@ -91,49 +66,63 @@ async function refuseDowngrade(run: Run): Promise<void> {
         assert.match(site.logOf(node.name), refusal),
       );
       await cluster.kill([node]);
-    } else {
-      const group = node.group === 0 ? "" : ` --group ${node.group}`;
-      const serving = operator.run(`serve --config ${node.config}${group}`, { at: node });
-      await assert.rejects(serving, refusal);
-    }
+    } else
+      await assert.rejects(operator.run(`serve --config ${node.config}`, { at: node }), refusal);
+    await run.installTogether();
+    await cluster.start([node]);
+  });
+}
+
+/** The refusal must leave the data directory usable. */
+async function refuseDowngrade(run: Run): Promise<void> {
+  const { operator } = run;
+  const node = await operator.pick();
+  await run.restart(node, async () => {
+    node.program = run.programs.old;
+    const group = node.group === 0 ? "" : ` --group ${node.group}`;
+    const serving = operator.run(`serve --config ${node.config}${group}`, { at: node });
+    await assert.rejects(serving, /FEATURE_LEVEL_UNSUPPORTED/);
     node.program = run.programs.new;
   });
 }
 
-async function upgrade(run: Run, groups: readonly number[]): Promise<void> {
+async function goBackAndForth(run: Run): Promise<void> {
   const { cluster, operator } = run;
+  if (!cluster.isSingleNode)
+    await run.step("an old node copies from new ones", () => copyAcrossVersions(run, "old"));
+  await run.step("go back to the old version", async () => {
+    await run.installInTurn("old");
+    await operator.run("verify");
+  });
+  if (!cluster.isSingleNode)
+    await run.step("a new node copies from old ones", () => copyAcrossVersions(run, "new"));
+  await run.step("install the new version again", () => run.installInTurn("new"));
+}
+
+async function upgrade(run: Run, groups: readonly number[]): Promise<void> {
+  const { cluster, operator, isRolling } = run;
   const nodes = cluster.isSingleNode
     ? [cluster.add(0)]
     : groups.flatMap((group) => cluster.addMissing(group));
   await run.step("create with the old version", () => run.create(nodes));
-  const mixes = !cluster.isSingleNode && run.isRolling;
-  const refuses = !cluster.isSingleNode && !run.isRolling;
-  if (mixes) await mixVersions(run);
-  if (refuses) await run.step("a new node is refused", () => refuseMixing(run, "new"));
+  if (isRolling && !cluster.isSingleNode) await mixVersions(run);
   await run.step("install the new version", async () => {
-    await run.installEverywhere("new");
+    await (isRolling ? run.installInTurn("new") : upgradeTogether(run));
     await rotate(operator, "storage");
   });
-  if (refuses) await run.step("an old node is refused", () => refuseMixing(run, "old"));
-  if (mixes)
-    await run.step("an old node copies from new ones", () => copyAcrossVersions(run, "old"));
-  await run.step("go back to the old version", async () => {
-    await run.installEverywhere("old");
-    await operator.run("verify");
-  });
-  if (mixes)
-    await run.step("a new node copies from old ones", () => copyAcrossVersions(run, "new"));
-  await run.step("install the new version again", () => run.installEverywhere("new", true));
+  // The old version's etcd refuses the files of the new one.
+  const mayGoBack = isRolling && !cluster.hasOwnEtcd;
+  if (mayGoBack) await goBackAndForth(run);
   const before = await noteMoment(run);
   await run.step("raise the feature level", () => run.raise());
   const after = await noteMoment(run);
-  if (after.level > before.level)
+  if (mayGoBack && after.level > before.level)
     await run.step("the old version no longer starts", () => refuseDowngrade(run));
   await keepBackup(run);
   for (const node of nodes) assert.deepEqual(run.structureAt(node), []);
   await restore(run, after, "new");
   await restore(run, before, "new");
-  await restore(run, before, "old");
+  if (isRolling) await restore(run, before, "old");
   // The same check must fail below level 3.
   const [restored] = cluster.running;
   await cluster.stop(restored);
