@@ -71,7 +71,7 @@ test("empty store: the identity and the settings stay until the copy has caught 
   const { leader, peers, emptied } = await openGroup();
   await leader.node.engine.users.configure(new Map([["protected-mode", "yes"]]));
   const { node } = await emptied();
-  expect(node.engine.users.parameter("protected-mode")).toBe("yes");
+  expect(node.engine.users.parameters.get("protected-mode")).toBe("yes");
   expect(node.engine.known?.identity.isClusterEnabled).toBe(false);
   expect(node.engine.known?.databaseCount).toBe(32);
   expect(node.engine.known?.sharedSettings.get("databases")).toBe("32");

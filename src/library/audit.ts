@@ -20,10 +20,10 @@ import { systemVolumes } from "../platform/volumes/volumes.ts";
 import type { Client } from "../replica/api/engine-api.ts";
 import { AccessAudit, type Accessor, type Way } from "../servers/redis/access-audit.ts";
 import { CommandAccess } from "../state/acl/access.ts";
-import type { UserDirectory } from "../state/acl/directory.ts";
 import { accessOf } from "../state/acl/refusal.ts";
 import type { Args } from "../state/commands/args.ts";
 import type { CommandSpec } from "../state/commands/command.ts";
+import type { UserDirectory } from "../stored-settings/users.ts";
 import { latin1, ownerName } from "./server.ts";
 
 interface AuditOptions {

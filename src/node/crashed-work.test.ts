@@ -4,6 +4,7 @@
 // out-of-memory kills distinguishes it from a kill from outside.
 // @module-tag virtual-time
 // @module-tag slow
+
 import { expect, onTestFinished, test, vi } from "vitest";
 import { closeAll, inStep, TestCluster } from "../cluster/testing/nodes.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
@@ -14,6 +15,7 @@ import { ReplicaJobs } from "../replica/jobs.ts";
 import { SearchClient } from "../replica/search/testing/client.ts";
 import { lcs } from "../state/commands/strings/lcs.ts";
 import { SearchIndex } from "../state/search/index/search-index.ts";
+import { liftBlocks } from "../stored-settings/blocked-commands.ts";
 import { replicaOf } from "./restore/testing/rig.ts";
 import { openTestNode } from "./testing/harness.ts";
 import { boot, idleWatchdog as watchdog } from "./testing/poison.ts";
@@ -51,7 +53,7 @@ async function openRig() {
       expect(await client.send("LCS a b").finally(() => spy.mockRestore())).toBe("OK");
       await restart(copy);
     },
-    unblock: () => replica().engine.users.unblock(null, replica().node.clock.nowMs()),
+    unblock: () => liftBlocks(replica().engine.users.rows, null, replica().node.clock.nowMs()),
     alarm: (start: string) => until(() => client.node.alarms.some((one) => one.startsWith(start))),
   };
 }

@@ -3,6 +3,7 @@
 // Method: APPEND fails after its change. A copy of the disk at that moment stands for a kill.
 // @module-tag virtual-time
 // @module-tag slow
+
 import { describe, expect, test } from "vitest";
 import type { AuditEvent } from "../audit/event.ts";
 import type { LogIndex } from "../base/brand.ts";
@@ -18,6 +19,7 @@ import type { Reply } from "../resp/reply.ts";
 import { Args } from "../state/commands/args.ts";
 import type { CommandSpec } from "../state/commands/command.ts";
 import { commandNamed } from "../state/commands/table.ts";
+import { liftBlocks } from "../stored-settings/blocked-commands.ts";
 import type { NodeDeps } from "./open.ts";
 import { replicaOf } from "./restore/testing/rig.ts";
 import { stateFolderOf } from "./state-directory.ts";
@@ -309,7 +311,7 @@ test("a second drop within an hour blocks the command for its user, ever longer"
   aheadMs += 601_000;
   expect(await harmless("app")).toBe("0");
   expect(await crash()).toMatch(/for 1200 s$/);
-  expect(await node.node.engine.users.unblock("app", 0)).toBe(1);
+  expect(await liftBlocks(node.node.engine.users.rows, "app", 0)).toBe(1);
   expect(await harmless("app")).toBe("0");
   await node.node.close();
 });

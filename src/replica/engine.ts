@@ -39,7 +39,6 @@
  */
 
 import type { Reply } from "../resp/reply.ts";
-import type { UserDirectory } from "../state/acl/directory.ts";
 import type { Args } from "../state/commands/args.ts";
 import { type CommandSpec, isWrite } from "../state/commands/command.ts";
 import type { Spent } from "../state/keyspace/budget.ts";
@@ -49,6 +48,7 @@ import type { AccessPolicy } from "../state/keyspace/resident/access.ts";
 import type { StateMachine } from "../state/machine/machine.ts";
 import type { ReplicatedLog } from "../storage/log/log.ts";
 import type { Store } from "../storage/store/store.ts";
+import type { UserDirectory } from "../stored-settings/users.ts";
 import type { Activity, CommandIdentity } from "./api/activity.ts";
 import type { NodeStatus } from "./api/api.ts";
 import type { DiskWait } from "./api/disk-wait.ts";

@@ -15,7 +15,7 @@ const orders: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["crypto"],
     ["formats"],
     ["state", "storage", "control"],
-    ["settings"],
+    ["settings", "stored-settings"],
     ["replica", "import"],
     ["key-management"],
     ["cluster"],
@@ -78,6 +78,7 @@ const orders: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["compaction"],
     [""],
   ],
+  "src/stored-settings": [[""], ["startup"]],
   "src/replica": [
     ["api", "records"],
     ["counters", "flush", "keystate"],

@@ -62,7 +62,7 @@ async function expectContents(node: TestNode, { answers, queues, accessKeys }: C
   }
   sqs.service.close();
   for (const [id, secret] of Object.entries(accessKeys))
-    expect(node.node.engine.users.accessKey(id)?.secret).toBe(secret);
+    expect(node.node.engine.users.accessKeys.get(id)?.secret).toBe(secret);
 }
 
 async function expectDatabase(node: TestNode, { contents, keys, erasure }: Database) {

@@ -18,7 +18,7 @@ import type { KeyringInfo } from "../../replica/api/key-api.ts";
 import type { AdminBackend } from "../../servers/admin/backend.ts";
 import { erasedInEtcd, type Risk } from "../../servers/admin/doctor/risks.ts";
 import type { RedisServer } from "../../servers/redis/server/server.ts";
-import type { UserDirectory } from "../../state/acl/directory.ts";
+import type { UserDirectory } from "../../stored-settings/users.ts";
 import type { CliContext } from "../context.ts";
 import { isInside } from "../paths.ts";
 import type { Settings } from "../settings/resolve.ts";

@@ -9,7 +9,7 @@ import { cacheProblem } from "../../base/memory-budget.ts";
 import { isKekSpec, kekForms } from "../../crypto/kek/spec.ts";
 import { bulkLimitName } from "../../servers/redis/config/group.ts";
 import { effective } from "../../servers/redis/config/parameters.ts";
-import { storedNames } from "../../servers/redis/config/startup-options.ts";
+import { storedNames } from "../../servers/redis/config/starting-node.ts";
 import { type GivenOptions, settingOptionsOf } from "../../settings/options.ts";
 import { camelCase, type Setting } from "../../settings/spec.ts";
 import { type SettingName, settingsWith, settingTable } from "../../settings/table.ts";

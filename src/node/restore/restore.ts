@@ -17,7 +17,7 @@ import { newHistoryId } from "../../control/document.ts";
 import { folders, keyringGroup } from "../../replica/api/data-directory.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { parameterRows } from "../../state/acl/directory.ts";
+import { parameterRows } from "../../stored-settings/parameters.ts";
 import { newNodeId } from "../data-keys.ts";
 import { KnownData } from "../known-database.ts";
 import { stateFolderOf } from "../state-directory.ts";

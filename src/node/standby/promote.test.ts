@@ -19,7 +19,7 @@ import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
 import { sized } from "../../platform/testing/sized.ts";
 import { pause } from "../../platform/testing/wait.ts";
-import { configSet } from "../../servers/redis/config/testing/starts.ts";
+import { configSet } from "../../stored-settings/testing/starts.ts";
 import { NewDirectory, removeTree } from "../restore/new-directory.ts";
 import { addTimelines, limitUnwraps } from "../restore/testing/rate-limit.ts";
 import { BackupRig, replicaOf, shipped } from "../restore/testing/rig.ts";

@@ -12,7 +12,6 @@
 
 import type { AuditEvent } from "../../audit/event.ts";
 import type { Reply } from "../../resp/reply.ts";
-import type { UserDirectory } from "../../state/acl/directory.ts";
 import type { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
 import type { CommandRenames } from "../../state/commands/renames.ts";
@@ -26,6 +25,7 @@ import type { ScriptRuntime } from "../../state/lua/runtime.ts";
 import type { ScannedCommands } from "../../state/machine/fast-path/scanned.ts";
 import type { ScriptDenial } from "../../state/machine/script-permissions.ts";
 import type { ReplicatedLog } from "../../storage/log/log.ts";
+import type { UserDirectory } from "../../stored-settings/users.ts";
 import type { Activity, CommandIdentity } from "./activity.ts";
 import type { NodeStatus } from "./api.ts";
 import type { DiskWait } from "./disk-wait.ts";

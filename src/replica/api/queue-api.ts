@@ -4,9 +4,10 @@
  * QUEUE_OUTCOME_UNKNOWN and CLUSTER_NO_LEADER.
  * @module
  */
-import type { Login } from "../../state/acl/directory.ts";
+
 import type { MoveTask } from "../../state/commands/queues/catalog.ts";
 import type { QueueCounts } from "../../state/commands/queues/queue.ts";
+import type { Login } from "../../stored-settings/users.ts";
 
 export interface QueueTotals extends QueueCounts {
   readonly queues: number;

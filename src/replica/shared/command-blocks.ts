@@ -14,10 +14,11 @@ import {
   transactionCode,
 } from "../../formats/codec/batch.ts";
 import { listedCommands } from "../../state/acl/catalog.ts";
-import { blockRowName, blockRows, defaultName, liftedRow } from "../../state/acl/directory.ts";
+import { defaultName } from "../../state/acl/user.ts";
 import { userRules } from "../../state/commands/server/user-rules.ts";
 import { codeToSpec } from "../../state/commands/table.ts";
 import type { RowChange, StoredRows } from "../../state/keyspace/stored-rows.ts";
+import { blockRowName, blockRows, liftedRow } from "../../stored-settings/blocked-commands.ts";
 import { type CommandIdentity, commandId, isOfClient, nameTag } from "../api/activity.ts";
 import type { ActivityFile } from "../api/activity-file.ts";
 import { ownUser, userTag } from "../api/user-tag.ts";

@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { SharedUsers } from "../../state/acl/directory.ts";
 import { userRules } from "../../state/commands/server/user-rules.ts";
 import type { RowChange, StoredRows } from "../../state/keyspace/stored-rows.ts";
+import type { SharedUsers } from "../../stored-settings/rows.ts";
 import { definePeerCall } from "../api/peer-call.ts";
 import type { StateView } from "../api/replica-state.ts";
 import { writeRows } from "../propose/own-write.ts";

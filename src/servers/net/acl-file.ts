@@ -7,7 +7,7 @@
 import { join, resolve } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Volumes } from "../../base/ports.ts";
-import type { AclFile } from "../redis/acl-file.ts";
+import type { AclFile } from "../../state/acl/file.ts";
 
 const fileBytesMax = 64 * 1024 * 1024;
 

@@ -427,5 +427,5 @@ test("access: a key ends with its user, also for a receive that waits", async ()
   await owner.sendMessage({ QueueUrl, MessageBody: "m" });
   expect(await waiting).toBe("403 InvalidClientTokenId");
   expect((await owner.receiveMessage({ QueueUrl })).Messages).toHaveLength(1);
-  expect(users().accessKeys.filter((key) => key.id === id || key.user === "gone")).toEqual([]);
+  expect(users().accessKeys.all.filter((key) => key.id === id || key.user === "gone")).toEqual([]);
 });

@@ -9,6 +9,8 @@ import { selectorRules } from "./describe.ts";
 import { type Denial, denials, Selector } from "./selector.ts";
 import { changeSelector, syntaxError } from "./selector-rules.ts";
 
+export const defaultName = "default";
+
 const badHash =
   "The password hash must be exactly 64 characters and contain only lowercase hexadecimal " +
   "characters";

@@ -8,10 +8,11 @@
 import { StrongroomError } from "../../../base/errors.ts";
 import { type CallOptions, call, unlessError } from "../../../replica/api/call.ts";
 import type { Replica } from "../../../replica/replica.ts";
-import { isInheritedRow, parameterRows } from "../../../state/acl/directory.ts";
 import { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
 import { commandNamed, withoutContainer } from "../../../state/commands/table.ts";
+import { isInheritedRow } from "../../../stored-settings/inherited.ts";
+import { parameterRows } from "../../../stored-settings/parameters.ts";
 
 export const usersPart = "ACL users";
 const parts = [usersPart, "functions", "settings"] as const;

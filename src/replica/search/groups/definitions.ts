@@ -7,7 +7,6 @@
 
 import { StrongroomError } from "../../../base/errors.ts";
 import { allFeatures } from "../../../base/feature-level.ts";
-import type { Hasher } from "../../../state/acl/directory.ts";
 import { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
 import { indexRows } from "../../../state/commands/search/index-rows.ts";
@@ -17,6 +16,7 @@ import { versionRow } from "../../../state/keyspace/index-rows.ts";
 import type { TextRows } from "../../../state/keyspace/stored-rows.ts";
 import { IndexCatalog } from "../../../state/search/schema/catalog.ts";
 import { Schema } from "../../../state/search/schema/schema.ts";
+import type { Hasher } from "../../../stored-settings/users.ts";
 import { call, errorIn, readInternal } from "../../api/call.ts";
 import type { CommandEngine } from "../../api/engine-api.ts";
 import type { StateView } from "../../api/replica-state.ts";

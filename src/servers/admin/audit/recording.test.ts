@@ -8,7 +8,7 @@ import { allowanceMax, exactRowsMax, tagsMax } from "../../../audit/access/rows.
 import { hangMs } from "../../../audit/file.ts";
 import { fileBytesMax, oldFilesMax } from "../../../audit/volume.ts";
 import { pause, until } from "../../../platform/testing/wait.ts";
-import { loadUsers } from "../../redis/config/saved-users.ts";
+import { loadUsers } from "../../../stored-settings/startup/load.ts";
 import type { TableEntry } from "../../redis/context.ts";
 import { slowLog } from "../data/activity.ts";
 import { AuditedMachine, brief, kindsOf, path } from "./testing/machine.ts";

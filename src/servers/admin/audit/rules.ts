@@ -6,10 +6,10 @@
 import { StrongroomError } from "../../../base/errors.ts";
 import { reads, writes } from "../../../state/acl/access.ts";
 import { isAuditRule, keyPatternsOf, rulePrefix } from "../../../state/acl/audit-rules.ts";
-import type { UserChange, UserDirectory } from "../../../state/acl/directory.ts";
 import { KeyPattern } from "../../../state/acl/patterns.ts";
 import { isBlank } from "../../../state/acl/selector-rules.ts";
 import { User } from "../../../state/acl/user.ts";
+import type { UserChange, UserDirectory } from "../../../stored-settings/users.ts";
 
 /** Patterns have one character per byte. If neither kind of access is set, they are removed. */
 export interface RuleChange {

@@ -1,8 +1,8 @@
 // Goal: tokens, sessions and attempts to log in end at their limits. Method: a clock of the test.
 import { beforeEach, expect, test } from "vitest";
 import { systemRandom } from "../../../platform/crypto/random.ts";
-import type { UserDirectory } from "../../../state/acl/directory.ts";
 import type { User } from "../../../state/acl/user.ts";
+import type { UserDirectory } from "../../../stored-settings/users.ts";
 import { usersInMemory } from "../testing/double.ts";
 import { sessionLimits as limits, Sessions } from "./sessions.ts";
 

@@ -9,8 +9,8 @@ import { createHash } from "node:crypto";
 import { StrongroomError } from "../../../base/errors.ts";
 import type { Clock, Random } from "../../../base/ports.ts";
 import { noUserBarrier } from "../../../replica/api/user-barrier.ts";
-import type { UserDirectory } from "../../../state/acl/directory.ts";
 import type { User } from "../../../state/acl/user.ts";
+import type { UserDirectory } from "../../../stored-settings/users.ts";
 
 export const sessionLimits = {
   tokenMsMax: 5 * 60_000,

@@ -6,8 +6,8 @@ import type { HandlerContext } from "@connectrpc/connect";
 import { StrongroomError } from "../../../base/errors.ts";
 import { reads } from "../../../state/acl/access.ts";
 import { findListed } from "../../../state/acl/catalog.ts";
-import type { Login, UserDirectory } from "../../../state/acl/directory.ts";
 import type { User } from "../../../state/acl/user.ts";
+import type { Login, UserDirectory } from "../../../stored-settings/users.ts";
 import { callerKey } from "../auditing.ts";
 import { isOperator, permits, principalOf } from "../rights.ts";
 

@@ -23,7 +23,8 @@ import type { ClusterMembership } from "../../../replica/api/peer-api.ts";
 import { noUserBarrier } from "../../../replica/api/user-barrier.ts";
 import { Histogram } from "../../../replica/counters/histogram.ts";
 import type { NodeMetrics } from "../../../replica/metrics.ts";
-import { type SharedUsers, UserDirectory } from "../../../state/acl/directory.ts";
+import type { SharedUsers } from "../../../stored-settings/rows.ts";
+import { UserDirectory } from "../../../stored-settings/users.ts";
 import type { AdminBackend } from "../backend.ts";
 
 export const nodeStatus: NodeStatus = {

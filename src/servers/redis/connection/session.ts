@@ -4,7 +4,7 @@
  */
 
 import { detachBuffer } from "../../../base/bytes.ts";
-import type { UserDirectory } from "../../../state/acl/directory.ts";
+import type { UserDirectory } from "../../../stored-settings/users.ts";
 import type { Session, Transaction } from "../context.ts";
 
 export function newSession(users: UserDirectory): Session {

@@ -3,8 +3,8 @@
  * @module
  */
 
-import type { UserDirectory } from "../../../state/acl/directory.ts";
 import { User } from "../../../state/acl/user.ts";
+import type { UserDirectory } from "../../../stored-settings/users.ts";
 import { countFollowers, type RelayedSession } from "../cluster-api.ts";
 import type { Connection } from "../connection/connection.ts";
 import { isSentinelListener } from "../connection/message-commands.ts";

@@ -4,8 +4,8 @@
  * @module
  */
 import { splitAddress } from "../../../base/address.ts";
-import { UserDirectory } from "../../../state/acl/directory.ts";
 import type { Member } from "../../../storage/log/cluster-log.ts";
+import { UserDirectory } from "../../../stored-settings/users.ts";
 import { addressOf, type ClientAddresses, usesTls } from "../cluster-api.ts";
 import {
   type ClientConnection,

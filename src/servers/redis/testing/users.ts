@@ -3,8 +3,8 @@
  * @module
  */
 
-import type { SharedUsers } from "../../../state/acl/directory.ts";
 import type { RowChange } from "../../../state/keyspace/stored-rows.ts";
+import type { SharedUsers } from "../../../stored-settings/rows.ts";
 
 export class FakeUsers implements SharedUsers {
   readonly all = new Map<string, string>();

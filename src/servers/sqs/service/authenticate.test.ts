@@ -1,6 +1,6 @@
 // Goal: each condition of access to the SQS port holds on its own, also while a request waits.
 import { expect, test } from "vitest";
-import type { UserDirectory } from "../../../state/acl/directory.ts";
+import type { UserDirectory } from "../../../stored-settings/users.ts";
 import type { SqsRequest } from "../protocol/http.ts";
 import type { Signatures } from "../protocol/signature.ts";
 import { authenticate } from "./authenticate.ts";

@@ -5,8 +5,8 @@
  * @module
  */
 import { isLoopback } from "../../../base/address.ts";
-import type { UserDirectory } from "../../../state/acl/directory.ts";
 import type { User } from "../../../state/acl/user.ts";
+import type { UserDirectory } from "../../../stored-settings/users.ts";
 import type { Caller } from "../call.ts";
 import { SqsError } from "../errors.ts";
 import type { SqsRequest } from "../protocol/http.ts";
@@ -43,11 +43,11 @@ export function authenticate(
   nowMs: number,
 ): Caller {
   const claim = claimOf(request);
-  const key = claim === null ? null : users.accessKey(claim.keyId);
+  const key = claim === null ? null : users.accessKeys.get(claim.keyId);
   if (claim !== null && key !== null) {
     signatures.check(request, claim, key.secret, nowMs);
     const user = (): User => {
-      const found = users.accessKey(key.id) === null ? undefined : users.get(key.user);
+      const found = users.accessKeys.get(key.id) === null ? undefined : users.get(key.user);
       if (found?.enabled !== true || users.isLocked) throw unauthenticatedError(claim);
       return found;
     };

@@ -136,17 +136,21 @@ function accessKeyOperations({ engine, host }: Parts) {
       const bytes = host.random.secret(30, "access-key");
       const key = { id, secret: bytes.toString("base64"), createdMs: host.clock.nowMs() };
       bytes.fill(0);
-      await users
-        .addAccessKey({ ...key, user: Buffer.from(owner).toString("latin1") })
+      await users.accessKeys
+        .add({ ...key, user: Buffer.from(owner).toString("latin1") })
         .catch(refused);
       return { ...key, user: owner };
     },
     accessKeys: () =>
       readInternal(engine(), () =>
-        users.accessKeys.map(({ id, user, createdMs }) => ({ id, user: shown(user), createdMs })),
+        users.accessKeys.all.map(({ id, user, createdMs }) => ({
+          id,
+          user: shown(user),
+          createdMs,
+        })),
       ),
-    hasAccessKey: (id: string) => readInternal(engine(), () => users.accessKey(id) !== null),
-    deleteAccessKey: (id: string) => users.deleteAccessKey(id).then(() => null, refused),
+    hasAccessKey: (id: string) => readInternal(engine(), () => users.accessKeys.get(id) !== null),
+    deleteAccessKey: (id: string) => users.accessKeys.delete(id).then(() => null, refused),
   };
 }
 

@@ -118,7 +118,8 @@ export class SqsService {
       const { cluster, engine } = this.options;
       // The other groups do not learn that a key has been deleted.
       const hasKeys = (cluster?.groups?.own ?? queueGroup) === queueGroup;
-      const isKnown = hasKeys && claim !== null && engine.users.accessKey(claim.keyId) !== null;
+      const isKnown =
+        hasKeys && claim !== null && engine.users.accessKeys.get(claim.keyId) !== null;
       if (isKnown || (claim !== null && (await this.operations.hasAccessKey(claim.keyId))))
         return claim.keyId;
       return this.refuseLogin(head, unauthenticatedError(claim));

@@ -5,7 +5,7 @@
  */
 
 import { StrongroomError } from "../../../../base/errors.ts";
-import { defaultName } from "../../../../state/acl/directory.ts";
+import { defaultName } from "../../../../state/acl/user.ts";
 import { syntaxError } from "../../../../state/commands/errors.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
 import { describe } from "../../client-info.ts";

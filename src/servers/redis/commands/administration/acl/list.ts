@@ -2,7 +2,7 @@
  * ACL LIST. One line for each user, as in an ACL file.
  * @module
  */
-import { lineOf } from "../../../acl-file.ts";
+import { lineOf } from "../../../../../state/acl/file.ts";
 import { adminFlags, bulkLatin1, command } from "../../define.ts";
 
 export const list = command({

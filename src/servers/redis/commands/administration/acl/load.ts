@@ -4,11 +4,11 @@
  * @module
  */
 
+import { parseFile } from "../../../../../state/acl/file.ts";
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
-import { parseFile } from "../../../acl-file.ts";
+import { loadUsers } from "../../../../../stored-settings/startup/load.ts";
 import { subjectOfChange } from "../../../audit.ts";
 import { awaitFollowers } from "../../../config/group.ts";
-import { loadUsers } from "../../../config/saved-users.ts";
 import { adminFlags, command } from "../../define.ts";
 import { fileOf, withFile } from "./save.ts";
 

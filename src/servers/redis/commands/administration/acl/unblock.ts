@@ -5,6 +5,7 @@
  * @module
  */
 import { wrongArity } from "../../../../../state/commands/errors.ts";
+import { liftBlocks } from "../../../../../stored-settings/blocked-commands.ts";
 import { userSubject } from "../../../audit.ts";
 import { adminFlags, command, forAllNodes } from "../../define.ts";
 
@@ -22,6 +23,6 @@ export const unblock = command({
     if (args.count > 1) throw wrongArity("acl|unblock");
     const name = args.count === 0 ? null : args.text(0);
     if (name !== null && server.users.get(name)) audit?.about([{ subject: userSubject(name) }]);
-    reply.integer(await server.users.unblock(name, server.host.clock.nowMs()));
+    reply.integer(await liftBlocks(server.users.rows, name, server.host.clock.nowMs()));
   },
 });

@@ -1,14 +1,11 @@
-// Goal: the nodes of a group agree on the latest change, also in the middle of a deployment or of
-// an upgrade from 1.0.0-rc.4.
+// Goal: the nodes of a group agree on their settings, also in the middle of a deployment.
 // @module-tag virtual-time
 // @module-tag slow
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { closeAll, inStep, leaderOf, TestCluster } from "../../../cluster/testing/nodes.ts";
-import type { TestNode } from "../../../node/testing/harness.ts";
-import { systemScheduler } from "../../../platform/process/scheduler.ts";
-import { pause, until } from "../../../platform/testing/wait.ts";
-import { parseFile } from "../acl-file.ts";
-import { loadUsers } from "./saved-users.ts";
+import { closeAll, inStep, leaderOf, TestCluster } from "../../cluster/testing/nodes.ts";
+import type { TestNode } from "../../node/testing/harness.ts";
+import { pause } from "../../platform/testing/wait.ts";
+import { parseFile } from "../../state/acl/file.ts";
 import {
   accepted,
   type Configuration,
@@ -17,11 +14,11 @@ import {
   fileOf,
   parameterOf,
   startWith,
-} from "./testing/starts.ts";
+} from "../testing/starts.ts";
+import { loadUsers } from "./load.ts";
 
 /** The first one is the leader. */
 let nodes: TestNode[];
-const policy = "maxmemory-policy";
 const threshold = "hash-max-listpack-entries";
 
 beforeEach(async () => {
@@ -58,9 +55,10 @@ test.each([
   ["0a 1a 2a 1b", "b"],
   ["0a 1a 2a 1b 2a 0a", "b"],
   ["0a 1a 2a 1b 1a", "a"],
-  ["0a 1a 2a 1b 1c 2b", "c"],
+  // A threshold is no grant, so a late node brings it back.
+  ["0a 1a 2a 1b 1c 2b", "cccb"],
   ["0a 1a 2a 1b 1c 2b 1b", "b"],
-  ["0a 1a 2a 0b 1b 2b 2a 1b", "a"],
+  ["0a 1a 2a 0b 1b 2b 2a 1b 0a", "a"],
   ["0a 0b 1a+ 1a", "b"],
   ["0a 1d+ 1d", "a"],
   ["0a 1a+ 1b", "b"],
@@ -69,7 +67,7 @@ test.each([
     await startWith(nodes[Number(number)], { ...version(letter), isJoining: sign === "+" });
     await inStep(nodes);
   }
-  expect(await everywhere(versionsOf)).toBe(expected.repeat(4));
+  expect(await everywhere(versionsOf)).toBe(expected.padEnd(4, expected));
 });
 
 // The steps are as above, and `=c` is CONFIG SET.
@@ -152,7 +150,7 @@ test("group options: a forgotten revocation holds for a line that a node lacked"
     const names = Array.from({ length: 400 }, (_, n) => `${round}${n}`);
     const text = fileOf(names.map((name) => `${name} on >x`));
     const found = parseFile("", text, users.options, users.host.sha256).users;
-    await users.update(() => ({ users: found, rows: users.history.nextPeriod(true).changes }));
+    await users.update(() => ({ users: found }));
     await users.delete(names);
   }
   await inStep(nodes);
@@ -172,13 +170,13 @@ test("group options: a rolling restart removes what only one node has loaded", a
   expect(await everywhere((node) => accepted(node, ...logins))).toBe("app x,new x");
 });
 
-test("group options: a late file keeps a user whom a command has created again", async () => {
+test("group options: a removed line deletes a user whom a command has created again", async () => {
   for (const node of nodes) await startWith(node, { users: ["app on >x"] });
   await startWith(nodes[0], { users: [] });
   await nodes[0].node.engine.users.set("app", ["on", ">y"]);
   await startWith(nodes[1], { users: ["app on >x"] });
   await startWith(nodes[1], { users: [] });
-  expect(await everywhere((node) => accepted(node, "app x", "app y"))).toBe("app y");
+  expect(await everywhere((node) => accepted(node, "app x", "app y"))).toBe("");
 });
 
 test("group options: an option that another node has removed can be added again", async () => {
@@ -199,66 +197,9 @@ test("group options: an edit that waits for the leader gives way to a later comm
   expect(await everywhere((node) => accepted(node, ..."abc"))).toBe("c");
 });
 
-test("upgrade: the options of a follower do not replace those of an older leader", async () => {
-  const leaderParameters = async () => new Map([[policy, "noeviction"]]);
-  const parameters = { [policy]: "allkeys-lru", "protected-mode": "no" };
-  const recorded = vi.fn();
-  await startWith(nodes[1], { parameters }, { leaderParameters, recorded });
-  expect(recorded).toHaveBeenCalledOnce();
-  expect(await everywhere((node) => parameterOf(node, policy))).toBe("noeviction");
-  expect(nodes.map((node) => parameterOf(node, "protected-mode"))).toEqual(["yes", "no", "yes"]);
-  await startWith(nodes[0], {});
-  expect(await everywhere((node) => parameterOf(node, "protected-mode"))).toBe("yes");
-});
-
 test("group options: removing a joining node's overruled option changes nothing", async () => {
   await startWith(nodes[0], { parameters: { maxmemory: "7" } });
   await startWith(nodes[1], { parameters: { maxmemory: "1" }, isJoining: true });
   await startWith(nodes[1], {});
   expect(await everywhere((node) => parameterOf(node, "maxmemory"))).toBe("7");
-});
-
-test.each([
-  ["is upgraded", "5 512"],
-  ["does not return", "7 512"],
-])("upgrade: if the former leader %s, the group stores %s", async (how, expected) => {
-  const hour = Promise.withResolvers<void>();
-  const delay = (ms: number, signal?: AbortSignal) =>
-    ms > 60_000 ? hour.promise : systemScheduler.delay(ms, signal);
-  const parameters = { "lfu-decay-time": "7", [threshold]: "7" };
-  await startWith(nodes[1], { parameters }, { scheduler: { ...systemScheduler, delay } });
-  await nodes.pop()?.node.close();
-  await nodes[0].node.cluster?.stepAside();
-  await until(() => nodes[1].node.cluster?.leads === true);
-  await pause(1000);
-  if (how === "is upgraded") await startWith(nodes[0], { parameters: { "lfu-decay-time": "5" } });
-  else hour.resolve();
-  const read = (node: TestNode) => ["lfu-decay-time", threshold].map((n) => parameterOf(node, n));
-  expect(await everywhere((node) => read(node).join(" "))).toBe(expected);
-});
-
-test("upgrade: a file that is not applied leaves the one that an older node may have", async () => {
-  const { users } = nodes[0].node.engine;
-  const newest = digestOf(fileOf(["leaver on >x"]));
-  const rows = [
-    { name: "acl file", from: "", to: newest },
-    { name: "acl file three", from: "", to: digestOf("an older file") },
-  ];
-  await users.update(() => ({ rows }));
-  await startWith(nodes[1], { users: ["# edited", "leaver on >x"] });
-  expect(await everywhere((node) => accepted(node, "leaver x"))).toBe("");
-  expect(users.rows.get("acl file")).toBe(newest);
-});
-
-test("downgrade: the rows by which rc.4 recognizes outdated credentials are kept", async () => {
-  await startWith(nodes[0], version("a"));
-  await startWith(nodes[1], version("a"));
-  await startWith(nodes[0], version("b"));
-  await configSet(nodes[0], "requirepass", "c");
-  await startWith(nodes[2], { ...version("d"), prefer: "stored" });
-  await inStep(nodes);
-  const { rows } = nodes[0].node.engine.users;
-  expect(rows.get("replaced passwords")?.split(" ")).toEqual([..."dba"].map(digestOf));
-  const files = ["one", "two", "three"].map((id) => rows.get(`acl file ${id}`));
-  expect(files).toEqual([..."bad"].map((name) => digestOf(fileOf([`${name} on >x`]))));
 });

@@ -3,14 +3,8 @@
  * patterns and password digests in plaintext.
  * @module
  */
-import { isBlank } from "../../state/acl/selector-rules.ts";
-import {
-  mergeSelectors,
-  type Sha256,
-  User,
-  type UserOptions,
-  withDigest,
-} from "../../state/acl/user.ts";
+import { isBlank } from "./selector-rules.ts";
+import { mergeSelectors, type Sha256, User, type UserOptions, withDigest } from "./user.ts";
 
 /** The file given by `--aclfile`. */
 export interface AclFile {

@@ -5,13 +5,13 @@
 // @module-tag virtual-time
 // @module-tag slow
 import { expect, onTestFinished, test } from "vitest";
-import { closeAll, inStep, leaderOf, TestCluster } from "../../../cluster/testing/nodes.ts";
-import type { TestNode } from "../../../node/testing/harness.ts";
-import { chooser } from "../../../platform/testing/chooser.ts";
-import { runSeed, sized } from "../../../platform/testing/sized.ts";
-import { parseFile } from "../acl-file.ts";
-import { loadUsers } from "./saved-users.ts";
-import { accepted, type Configuration, configSet, fileOf, startWith } from "./testing/starts.ts";
+import { closeAll, inStep, leaderOf, TestCluster } from "../../cluster/testing/nodes.ts";
+import type { TestNode } from "../../node/testing/harness.ts";
+import { chooser } from "../../platform/testing/chooser.ts";
+import { runSeed, sized } from "../../platform/testing/sized.ts";
+import { parseFile } from "../../state/acl/file.ts";
+import { accepted, type Configuration, configSet, fileOf, startWith } from "../testing/starts.ts";
+import { loadUsers } from "./load.ts";
 
 class Story {
   readonly steps: string[] = [];

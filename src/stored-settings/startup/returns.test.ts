@@ -4,11 +4,11 @@
 // @module-tag virtual-time
 // @module-tag slow
 import { expect, onTestFinished, test } from "vitest";
-import { closeAll, inStep, leaderOf, TestCluster } from "../../../cluster/testing/nodes.ts";
-import type { TestNode } from "../../../node/testing/harness.ts";
-import { chooser } from "../../../platform/testing/chooser.ts";
-import { runSeed, sized } from "../../../platform/testing/sized.ts";
-import { accepted, type Configuration, parameterOf, startWith } from "./testing/starts.ts";
+import { closeAll, inStep, leaderOf, TestCluster } from "../../cluster/testing/nodes.ts";
+import type { TestNode } from "../../node/testing/harness.ts";
+import { chooser } from "../../platform/testing/chooser.ts";
+import { runSeed, sized } from "../../platform/testing/sized.ts";
+import { accepted, type Configuration, parameterOf, startWith } from "../testing/starts.ts";
 
 const choices = {
   password: ["a", "b", "c"],

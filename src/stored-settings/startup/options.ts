@@ -1,16 +1,16 @@
 /**
  * Turns the options of a start into *offers*, one for each setting that is stored with the data, so
- * that passwords, users, parameters and thresholds can all follow the rule in `startup-rule.ts`.
+ * that passwords, users, parameters and thresholds can all follow the rule in `plan.ts`.
  * @module
  */
-import { defaultName, type UserDirectory } from "../../../state/acl/directory.ts";
-import { credentialsOf, passwordSetting, userSetting } from "../../../state/acl/setting-history.ts";
-import type { User } from "../../../state/acl/user.ts";
-import { parseFile } from "../acl-file.ts";
-import type { Engine } from "../engine-api.ts";
-import { defaultOf, groupNames, normalized } from "./group.ts";
-import { shared } from "./parameters.ts";
-import { lineOptions, withCredentials } from "./startup-lines.ts";
+
+import { parseFile } from "../../state/acl/file.ts";
+import type { User } from "../../state/acl/user.ts";
+import { defaultName } from "../../state/acl/user.ts";
+import { credentialsOf, passwordSetting, userSetting, withCredentials } from "../grants.ts";
+import type { UserDirectory } from "../users.ts";
+import { lineOptions } from "./lines.ts";
+import type { StoredParameter } from "./node.ts";
 
 /** An ACL file, or the `user` lines of a configuration file. */
 export interface UserFile {
@@ -19,12 +19,16 @@ export interface UserFile {
   readonly text: string;
 }
 
+export const recordOf = ({ setting, text }: UserFile) => ({ text, isInline: setting === "user" });
+
 /** The options that were given explicitly. An absent part is neither compared nor recorded. */
 export interface StartupOptions {
   /** The SHA-256 of `requirepass`, in hexadecimal. */
   readonly password?: string | undefined;
+  /** True if a `user default` line beside it has other passwords. */
+  readonly passwordYields?: boolean;
   readonly file?: UserFile | undefined;
-  /** By their names in `storedNames`. */
+  /** By their names in `StartingNode.parameters`. */
   readonly parameters?: ReadonlyMap<string, string> | undefined;
   /** The value of `prefer-settings`. */
   readonly prefer?: "stored" | "startup" | undefined;
@@ -35,6 +39,7 @@ export interface Offer {
   readonly name: string;
   /** Names the option in messages, so it contains neither a value nor a user's name. */
   readonly label: string;
+  readonly parameter?: StoredParameter;
   /** The digest of the option, or undefined if it was not given. */
   readonly option: string | undefined;
   /** The value that the option, or its absence, asks for. "" stands for a user's deletion. */
@@ -42,40 +47,32 @@ export interface Offer {
   stored(): string;
 }
 
-/** The CONFIG parameters that are stored with the data. */
-export const storedNames: readonly string[] = [...groupNames, ...Object.keys(shared)];
-
 export function passwordOffer(users: UserDirectory, password: string): Offer {
   return {
     name: passwordSetting,
     label: passwordSetting,
     option: users.history.digestOf(password),
     wanted: () => password,
-    stored: () => users.storedDefault().passwords.join(),
+    stored: () => credentialsOf(users.storedDefault()).join(),
   };
 }
 
-/** @param node - Its engine may be replaced at any time. @throws CONFIG_INVALID. */
-export function parameterOffers(
-  node: { readonly engine: Engine },
-  given: ReadonlyMap<string, string>,
-): Offer[] {
-  const { users } = node.engine;
-  return storedNames.map((name) => {
-    const text = given.get(name);
-    const wanted = text === undefined ? defaultOf(node, name) : normalized(name, text);
-    const stored = (): string | undefined =>
-      groupNames.includes(name)
-        ? users.storedParameter(name)
-        : node.engine.known?.sharedSettings.get(name);
-    return {
-      name,
-      label: name,
-      option: text === undefined ? undefined : users.history.digestOf(wanted),
-      wanted: () => wanted,
-      stored: () => normalized(name, stored() ?? defaultOf(node, name)),
-    };
-  });
+/** @param text - The option, if it was given. @throws CONFIG_INVALID. */
+export function parameterOffer(
+  users: UserDirectory,
+  parameter: StoredParameter,
+  text: string | undefined,
+): Offer {
+  const { name, defaultValue, normalized, stored } = parameter;
+  const wanted = text === undefined ? defaultValue : normalized(text);
+  return {
+    name,
+    label: name,
+    parameter,
+    option: text === undefined ? undefined : users.history.digestOf(wanted),
+    wanted: () => wanted,
+    stored: () => normalized(stored() ?? defaultValue),
+  };
 }
 
 export function userOf(setting: string): string {
@@ -94,7 +91,7 @@ function lineNumbers(text: string): Map<string | undefined, number> {
   return new Map(text.split("\n").map((line, n) => [/^\s*user (\S+)/.exec(line)?.[1], n + 1]));
 }
 
-/** One offer for each line. `requirepass` overrides the passwords in the line of "default". */
+/** One offer for each line. Beside `requirepass`, that of "default" needs no password. */
 export function lineOffers(
   users: UserDirectory,
   { setting, text }: UserFile,
@@ -104,7 +101,7 @@ export function lineOffers(
   const numbers = lineNumbers(text);
   const place = setting === "user" ? "directive" : "line";
   return [...parseFile("", text, how, users.host.sha256).users].map(([name, user]) => {
-    const isOverridden = name === defaultName && how.hasPassword;
+    const isOverridden = name === defaultName && how.hasPassword && user.passwords.length === 0;
     return {
       name: userSetting(name),
       label: `${setting} (${place} ${numbers.get(name)})`,

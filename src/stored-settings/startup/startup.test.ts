@@ -1,17 +1,12 @@
-// Goal: whatever the order of commands, edits, restores and upgrades, the latest change of a
-// setting is in effect on a single node.
+// Goal: on a single node, every edit counts, but none brings back a revoked grant.
 // Method: a real node is given the options of each start. Only its rows remember earlier ones.
 // @module-tag virtual-time
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { writeTimelineRow } from "../../../backup/timeline-row.ts";
-import { replicaOf } from "../../../node/restore/testing/rig.ts";
-import { openTestNode, type TestNode } from "../../../node/testing/harness.ts";
-import { MemoryDisk } from "../../../platform/testing/memory-disk.ts";
-import { pause } from "../../../platform/testing/wait.ts";
-import type { UserDirectory } from "../../../state/acl/directory.ts";
-import { parseFile } from "../acl-file.ts";
-import { digestName } from "./options.ts";
-import { loadUsers, noteRewritten, noteSaved } from "./saved-users.ts";
+import { laterRevocations } from "../../node/restore/revocations.ts";
+import { openTestNode, type TestNode } from "../../node/testing/harness.ts";
+import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { pause } from "../../platform/testing/wait.ts";
+import { parseFile } from "../../state/acl/file.ts";
 import {
   accepted,
   type Configuration,
@@ -20,7 +15,9 @@ import {
   fileOf,
   parameterOf,
   startWith,
-} from "./testing/starts.ts";
+} from "../testing/starts.ts";
+import type { UserDirectory } from "../users.ts";
+import { loadUsers } from "./load.ts";
 
 let node: TestNode;
 let users: UserDirectory;
@@ -31,14 +28,19 @@ beforeEach(async () => {
 });
 afterEach(() => node.node.close());
 
-const start = async (configuration: Configuration): Promise<string[]> =>
-  (await startWith(node, configuration)).overruled.labels;
-const restore = () => users.update(() => ({ rows: users.history.restoring() }));
+let started: Awaited<ReturnType<typeof startWith>>;
+
+async function start(configuration: Configuration): Promise<string[]> {
+  started = await startWith(node, configuration);
+  return started.overruled.labels;
+}
+const restore = () =>
+  users.rows.commit(() => laterRevocations(users.rows.all, users.rows.all, users.host).changes);
 const policy = "maxmemory-policy";
 
 /** Writes rows as 1.0.0-rc.4 does, without a history. */
 function writeOld(rows: Record<string, string>) {
-  const change = ([name, to]: [string, string]) => ({ name, from: users.rows.get(name) ?? "", to });
+  const change = ([name, to]: [string, string]) => ({ name, from: users.rows.get(name), to });
   return users.update(() => ({ rows: Object.entries(rows).map(change) }));
 }
 
@@ -50,12 +52,12 @@ test.each([
   ["a =b c", "c"],
   ["a b a", "a"],
   ["a =b =c b", "c"],
-  ["a =b =c a b", "b"],
+  ["a =b =c a b", "c"],
   ["a =b =a b", "a"],
   ["- =a =b - a", "b"],
   ["a =b c a", "c"],
   ["a =b c =b a", "b"],
-  ["a =b b a", "a"],
+  ["a =b b a", "b"],
 ])("startup options: %s leaves the password %s", async (steps, expected) => {
   for (const step of steps.split(" ")) {
     if (step.startsWith("=")) await configSet(node, "requirepass", step[1]);
@@ -70,10 +72,10 @@ test.each([
   ["1 =2 -", "0"],
   ["- =2 -", "2"],
   ["1 =2 1 -", "0"],
-  ["1 =2 =3 2 2 -", "3"],
+  ["1 =2 =3 2 2 -", "0"],
   ["1 =2 =3 2", "3"],
-  ["1 =0 =3 -", "3"],
-  ["- =1 =2 - 1", "1"],
+  ["1 =0 =3 -", "0"],
+  ["- =1 =2 - 1", "2"],
   ["1024 =2 1kb", "2"],
 ])("startup options: %s leaves maxmemory at %s", async (steps, expected) => {
   for (const step of steps.split(" ")) {
@@ -87,21 +89,17 @@ test("startup options: a rewritten value is no edit when a flag stops hiding it"
   const flags = { password: "a", parameters: { [policy]: "volatile-ttl" } };
   const file = { password: "b", parameters: { [policy]: "allkeys-lru" } };
   const values = () => [accepted(node, ..."abcd"), parameterOf(node, policy)];
-  await start(flags);
+  const startup = await startWith(node, flags);
   await configSet(node, "requirepass", "b");
   await configSet(node, policy, "allkeys-lru");
-  const written = new Map([
-    [digestName, digestOf("b")],
-    [policy, "allkeys-lru"],
-  ]);
-  await noteRewritten({ users, cluster: null, relays: false }, written);
+  await startup.noteWritten((name) => name === "requirepass" || name === policy, undefined);
   await configSet(node, "requirepass", "c");
   await configSet(node, policy, "noeviction");
   for (const configuration of [flags, file, file]) await start(configuration);
   expect(values()).toEqual(["c", "noeviction"]);
   await start({ password: "d" });
   await start(file);
-  expect(values()).toEqual(["d", "allkeys-lru"]);
+  expect(values()).toEqual(["d", "noeviction"]);
 });
 
 test("startup options: thresholds follow the rule, and databases only grows", async () => {
@@ -140,19 +138,20 @@ test("startup options: an unchanged start writes nothing", async () => {
   expect(node.node.engine.appliedIndex).toBe(appliedIndex);
 });
 
-test("startup options: the history is bounded, and an unchanged option needs none", async () => {
+test("startup options: only revocations of users without a line are forgotten", async () => {
   await start({ password: "a", users: ["leaver on >x"] });
   await users.delete(["leaver"]);
   await configSet(node, "requirepass", "b");
   const names = Array.from({ length: 700 }, (_, n) => `temporary${n}`);
-  for (const rule of ["on", "off", "on >y"]) {
-    const text = fileOf(names.map((name) => `${name} ${rule}`));
+  for (let round = 0; round < 12; round++) {
+    const text = fileOf(names.map((name) => `${name}-${round} on >y`));
     const found = parseFile("", text, users.options, users.host.sha256).users;
     await users.update(() => ({ users: found }));
+    await users.delete([...found.keys()]);
   }
-  await users.delete(names);
-  expect(users.rows.size).toBeLessThan(1050);
-  await start({ password: "a", users: ["# managed", "leaver on >x"] });
+  expect(users.rows.all.size).toBeLessThan(13_500);
+  await start({ password: "b", users: [] });
+  await start({ password: "a", users: ["leaver on >x"] });
   expect(accepted(node, "a", "b", "leaver x")).toBe("b");
 });
 
@@ -186,7 +185,6 @@ test("ACL file: an unread line neither reopens nor enables what a command has cl
   await start({ users: lines.map((line) => `${line} -keys`) });
   expect(accepted(node, "a", "any", "leaver x", "guest x")).toBe("a,guest x");
   expect(users.get("certified")).toBeUndefined();
-  expect(users.history.listsPassword("nopass")).toBe(false);
 });
 
 test.each([
@@ -211,9 +209,9 @@ test("ACL file: a change of acl-pubsub-default is no edit of the lines", async (
 });
 
 const save = (...lines: string[]) =>
-  noteSaved({ users, cluster: null, relays: false }, fileOf(lines));
+  started.noteWritten(() => false, { setting: "aclfile", text: fileOf(lines) });
 
-test("ACL file: one that a tool puts back after ACL SAVE changes nothing", async () => {
+test("ACL file: one that is put back after ACL SAVE is an edit, but revives nobody", async () => {
   await start({ users: ["leaver on >x"] });
   await users.delete(["leaver"]);
   await start({ users: ["leaver on >x"] });
@@ -221,8 +219,8 @@ test("ACL file: one that a tool puts back after ACL SAVE changes nothing", async
   await save("added on >x");
   for (const _ of ["first", "again"]) {
     const reported = await start({ users: ["# managed", "leaver on >x"] });
-    expect(reported).toEqual(["aclfile (line 2)", "aclfile (omits a user)"]);
-    expect(accepted(node, "leaver x", "added x")).toBe("added x");
+    expect(reported).toEqual(["aclfile (line 2)"]);
+    expect(accepted(node, "leaver x", "added x")).toBe("");
   }
 });
 
@@ -237,9 +235,9 @@ test("ACL file: a line that is removed after ACL SAVE deletes its user", async (
 // The first line is `app on >x +get`. With `save`, the command is followed by ACL SAVE.
 test.each([
   ["delete", "on >x +set", ""],
-  ["delete", "on >x >z", "z"],
+  ["delete", "on >x >z", ""],
   ["off", "on >x +set", ""],
-  ["off", "on >z", "z"],
+  ["off", "on >z", ""],
   ["resetpass >y", "on >x >z", "z"],
   ["resetpass >y save", "on >x +set", "y"],
   [">y", "on >x +set", "xy"],
@@ -285,8 +283,8 @@ const original = {
 };
 
 test.each([
-  ["stored", "b", "noeviction"],
-  ["startup", "a,leaver x", "allkeys-lru"],
+  ["stored", "b,app x", "noeviction"],
+  ["startup", "b", "noeviction"],
 ] as const)(
   "restore: the first start asks, and keeps the %s side",
   async (prefer, logins, kept) => {
@@ -294,33 +292,17 @@ test.each([
     await start({ password: "b", users: ["app on >x"] });
     await restore();
     await expect(start(original)).rejects.toThrow(
-      /RESTORE_SETTINGS_DIFFER.*requirepass, aclfile \(line 1\), aclfile \(omits a user\), maxm/,
+      /RESTORE_SETTINGS_DIFFER. aclfile \(omits a user\)/,
     );
     for (const configuration of [{ ...original, prefer }, original]) {
       await start(configuration);
-      expect([accepted(node, "a", "b", "leaver x"), parameterOf(node, policy)]).toEqual([
+      expect([accepted(node, "a", "b", "leaver x", "app x"), parameterOf(node, policy)]).toEqual([
         logins,
         kept,
       ]);
     }
   },
 );
-
-test("restore: one by 1.0.0-rc.4 does not make outdated options seem edited", async () => {
-  const writeOrigin = (kind: "restore" | "branch") =>
-    writeTimelineRow(replicaOf(node), "new", [], { kind, timeline: "t", index: 9, timeMs: 1 });
-  await start(original);
-  await start({ password: "b", users: ["app on >x"] });
-  await writeOrigin("restore");
-  await expect(start(original)).rejects.toThrow("RESTORE_SETTINGS_DIFFER");
-  await start({ ...original, prefer: "stored" });
-  await start(original);
-  expect(accepted(node, "a", "b", "leaver x")).toBe("b");
-  await start({ password: "c" });
-  await writeOrigin("branch");
-  await start({ password: "d" });
-  expect(accepted(node, ..."abcd")).toBe("d");
-});
 
 test("restore: options that agree, and a known file, need no decision", async () => {
   await start(original);
@@ -333,13 +315,12 @@ test("restore: options that agree, and a known file, need no decision", async ()
   ]);
 });
 
-test("restore: a look without the configuration does not make it seem edited", async () => {
+test("restore: after a look without the configuration, an old one revives nothing", async () => {
   await start(original);
   await start({ password: "b", users: [], parameters: { [policy]: "volatile-ttl" } });
   await restore();
   await start({ parameters: { maxmemory: "0" } });
-  await expect(start(original)).rejects.toThrow("RESTORE_SETTINGS_DIFFER");
-  await start({ ...original, prefer: "stored" });
+  await start(original);
   expect(accepted(node, "a", "b", "leaver x")).toBe("b");
   expect(parameterOf(node, policy)).toBe("volatile-ttl");
 });
@@ -353,7 +334,7 @@ test("restore: a database that never had a password gets the configured one", as
 
 test.each([
   ["was open", "a", []],
-  ["had removed that password", "a,any", ["a", ""]],
+  ["had removed that password", "a", ["a", ""]],
 ])("restore: with a configured password, a database that %s admits %s", async (_, logins, set) => {
   await users.set("default", ["-flushall"]);
   for (const password of set) await configSet(node, "requirepass", password);
@@ -392,14 +373,6 @@ test("upgrade: the first start of a database from rc.4 changes no effective valu
     const values = ["maxmemory", policy, name].map((one) => parameterOf(node, one));
     expect(values).toEqual(["0", "allkeys-lru", "20"]);
   }
-});
-
-test("downgrade: a password that rc.4 has replaced in the meantime stays replaced", async () => {
-  await start({ password: "a" });
-  const replaced = `${digestOf("b")} ${digestOf("a")}`;
-  await writeOld({ default: `on #${digestOf("c")} +@all`, "replaced passwords": replaced });
-  await start({ password: "b" });
-  expect(accepted(node, ..."abc")).toBe("c");
 });
 
 test("startup options: unstored edits apply to their node, but lock its users", async () => {

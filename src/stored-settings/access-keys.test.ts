@@ -1,10 +1,10 @@
 // Goal: an access key that was revoked never works again.
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
-import { UserDirectory } from "../../../state/acl/directory.ts";
-import { parseFile } from "../acl-file.ts";
-import { FakeUsers } from "../testing/users.ts";
-import { loadUsers } from "./saved-users.ts";
+import { FakeUsers } from "../servers/redis/testing/users.ts";
+import { parseFile } from "../state/acl/file.ts";
+import { loadUsers } from "./startup/load.ts";
+import { UserDirectory } from "./users.ts";
 
 const sha256 = (data: Uint8Array): Buffer => createHash("sha256").update(data).digest();
 
@@ -12,10 +12,10 @@ async function keysAfter(change: (users: UserDirectory) => Promise<unknown>): Pr
   const users = new UserDirectory(new FakeUsers(), { sha256 });
   for (const user of ["app", "other"]) {
     await users.set(user, ["on", ">a", "+@all"]);
-    await users.addAccessKey({ id: user, user, secret: "secret", createdMs: 1 });
+    await users.accessKeys.add({ id: user, user, secret: "secret", createdMs: 1 });
   }
   await change(users);
-  return users.accessKeys.map(({ id }) => id);
+  return users.accessKeys.all.map(({ id }) => id);
 }
 
 test.each([

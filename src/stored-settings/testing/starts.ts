@@ -2,11 +2,12 @@
  * For tests: starts of real nodes with startup options, and the commands that compete with them.
  * @module
  */
-import type { TestNode } from "../../../../node/testing/harness.ts";
-import { nodePrimitives } from "../../../../platform/crypto/node.ts";
-import { systemScheduler } from "../../../../platform/process/scheduler.ts";
-import { defaultOf } from "../group.ts";
-import { type StartupHooks, StartupSettings } from "../startup.ts";
+import type { TestNode } from "../../node/testing/harness.ts";
+import { nodePrimitives } from "../../platform/crypto/node.ts";
+import { systemScheduler } from "../../platform/process/scheduler.ts";
+import { defaultOf } from "../../servers/redis/config/group.ts";
+import { startingNode } from "../../servers/redis/config/starting-node.ts";
+import { type StartupHooks, StartupSettings } from "../startup/startup.ts";
 
 export const digestOf = (text: string): string =>
   nodePrimitives.sha256(Buffer.from(text, "latin1")).toString("hex");
@@ -30,8 +31,8 @@ export async function startWith(
   { password, users, parameters = {}, prefer, isJoining = false }: Configuration,
   hooks: Partial<StartupHooks> = {},
 ): Promise<StartupSettings> {
-  const { engine, cluster } = node;
-  engine.users.history.node = { id: node.status().nodeId, isMember: cluster !== null };
+  const { engine } = node;
+  engine.users.history.nodeId = node.status().nodeId;
   await engine.userBarrier.pass("brief");
   const options = {
     password: password && digestOf(password),
@@ -40,7 +41,7 @@ export async function startWith(
     prefer,
   };
   const all = { scheduler: systemScheduler, failing() {}, ...hooks };
-  const startup = new StartupSettings({ engine, cluster, isJoining }, options, all);
+  const startup = new StartupSettings(startingNode(node, isJoining), options, all);
   await startup.apply();
   return startup;
 }
@@ -58,7 +59,7 @@ export function accepted({ node }: TestNode, ...logins: string[]): string {
 export function parameterOf({ node }: TestNode, name: string): string {
   const { users, known } = node.engine;
   if (/listpack|^databases$/.test(name)) return String(known?.sharedSettings.get(name));
-  return users.parameter(name) ?? defaultOf(node, name);
+  return users.parameters.get(name) ?? defaultOf(node, name);
 }
 
 export function configSet({ node }: TestNode, name: string, value: string): Promise<void> {

@@ -1,74 +1,34 @@
 /**
- * The ACL users of this node. Their rules are replicated. Rows whose names contain a space are not
- * users; they hold settings that must change atomically with users. Every change also records the
- * values that it replaces, so that an outdated startup option cannot bring them back.
+ * The ACL users of this node. Their rules are replicated. Every change also records the grants that
+ * it ends, so that an outdated startup option cannot bring them back. The directory owns the other
+ * stored settings too, because they are rows of the same table.
  * @module
  */
 
-import { CommandError, levelTooLow } from "../keyspace/errors.ts";
-import type { RowChange } from "../keyspace/stored-rows.ts";
-import { AuditRules, isAuditRule, rulePrefix } from "./audit-rules.ts";
-import { isMissing } from "./missing.ts";
-import { isBlank } from "./selector-rules.ts";
+import { AuditRules, isAuditRule, rulePrefix } from "../state/acl/audit-rules.ts";
+import { isMissing } from "../state/acl/missing.ts";
+import { isBlank } from "../state/acl/selector-rules.ts";
 import {
-  grantsOf,
-  isRowOfNodes,
-  passwordSettingOf,
-  SettingHistory,
-  type SettingValue,
-  userSetting,
-} from "./setting-history.ts";
-import { mergeSelectors, User, type UserOptions, withDigest } from "./user.ts";
+  defaultName,
+  mergeSelectors,
+  User,
+  type UserOptions,
+  withDigest,
+} from "../state/acl/user.ts";
+import { CommandError, levelTooLow } from "../state/keyspace/errors.ts";
+import type { RowChange } from "../state/keyspace/stored-rows.ts";
+import { AccessKeys, accessKeyGuard } from "./access-keys.ts";
+import { SettingHistory } from "./history.ts";
+import { StoredParameters } from "./parameters.ts";
+import { Rows, type SharedUsers } from "./rows.ts";
 
-export const defaultName = "default";
 const defaultRules = "on nopass sanitize-payload ~* &* +@all";
-/** Prefix for the name of a CONFIG parameter. Such a row contains "=" followed by the value. */
-export const parameterRows = "config ";
-/** Prefix for the id of an access key. Such a row contains "user secret created". */
-const accessKeyRows = "access key ";
-/**
- * The row that counts new access keys, and users who were deleted or reset. Concurrent changes of
- * this kind conflict on this row, so no key escapes a revocation.
- */
-const accessKeyGuard = "access keys";
 /**
  * Prefix for a user's name. Such a row contains the value of `accessKeyGuard` when the user was
  * created, which distinguishes it from a deleted user of the same name.
  */
 const generationRows = "generation of ";
-/** Prefix for a command's code and a user's name. See `replica/shared/command-blocks.ts`. */
-export const blockRows = "blocked command ";
-export const blockRowName = (user: string, code: number): string => `${blockRows}${code} ${user}`;
-/** The row with the time at which all blocks and suspensions were last lifted. */
-export const liftedRow = "blocks lifted";
-/** False for the rows about the nodes of a group, which a new group does not copy. */
-export const isInheritedRow = (name: string): boolean =>
-  !name.startsWith(blockRows) && name !== liftedRow && !isRowOfNodes(name);
-const accessKeysMax = 10_000;
 const usersMax = 10_000;
-/** Maximum number of attempts to change a user that others are changing concurrently. */
-const attemptsMax = 100;
-
-/** The rules of the ACL users, which all replicas share. */
-export interface SharedUsers {
-  readonly all: ReadonlyMap<string, string>;
-  /**
-   * Changes users. Resolves when the change is durable and applied, or with false if nothing
-   * changed, because one of the users did not have the expected rules.
-   * @throws CommandError if the node does not accept writes.
-   */
-  change(changes: readonly RowChange[]): Promise<boolean>;
-  /** Called with the user's name while a change is applied. It must not call the engine. */
-  onChange: (name: string) => void;
-}
-
-/** Signs requests to the SQS port. A signature needs the secret itself, not a digest. */
-interface AccessKey {
-  readonly id: string;
-  readonly user: string;
-  readonly secret: string;
-  readonly createdMs: number;
-}
 
 /** A logged-in user, with the digests of the passwords that the login may have used. */
 export type Login = Pick<User, "name" | "passwords">;
@@ -111,22 +71,23 @@ export interface Update {
   readonly users?: ReadonlyMap<string, User | null>;
   /** The new values of CONFIG parameters, null to remove one. */
   readonly parameters?: ReadonlyMap<string, string | null>;
-  /** Other values that count as replaced. */
-  readonly replaced?: readonly SettingValue[];
+  /** True if the changes come from this node's files, which may later take them back. */
+  readonly isEdit?: boolean;
   /** Changes from `history`. */
   readonly rows?: readonly RowChange[];
 }
 
 export class UserDirectory {
   readonly options: { openChannels: boolean } & UserOptions = { openChannels: false };
-  private shared: SharedUsers;
+  /** All replicated rows, including those that are not users. */
+  readonly rows: Rows;
   readonly host: Hasher;
   private readonly users = new Map<string, User>();
   readonly history: SettingHistory;
+  readonly parameters: StoredParameters;
+  readonly accessKeys: AccessKeys;
   /** Digest of a password that is not stored ("" for none), or null if the stored ones apply. */
   private required: string | null = null;
-  /** Parameters that apply to this node while they are being stored. */
-  private readonly pending = new Map<string, { readonly value: string }>();
   private locked = false;
   /** The cached value of `digest`. */
   private rowsDigest: string | null = null;
@@ -142,16 +103,13 @@ export class UserDirectory {
 
   constructor(shared: SharedUsers, host: Hasher, hasCommand = (_name: string) => true) {
     this.hasCommand = hasCommand;
-    this.shared = shared;
     this.host = host;
-    this.history = new SettingHistory(this, host);
+    this.rows = new Rows(shared, (name) => this.rowChanged(name));
+    this.history = new SettingHistory(this.rows, host);
+    this.parameters = new StoredParameters(this.rows, (row) => this.onChange(row));
+    this.accessKeys = new AccessKeys(this.rows, (name) => this.users.has(name));
     for (const name of shared.all.keys()) this.read(name);
     this.readDefault();
-    this.observe();
-  }
-
-  private observe(): void {
-    this.shared.onChange = (name) => this.rowChanged(name);
   }
 
   private rowChanged(name: string): void {
@@ -163,11 +121,9 @@ export class UserDirectory {
 
   /** Switches to reading all users from `shared`, which may be many changes ahead. */
   use(shared: SharedUsers): void {
-    const before = this.shared.all;
+    const before = this.rows.all;
     const differs = (name: string): boolean => before.get(name) !== shared.all.get(name);
-    this.shared.onChange = () => {};
-    this.shared = shared;
-    this.observe();
+    this.rows.use(shared);
     for (const name of new Set([...before.keys(), ...shared.all.keys()])) {
       // The connections of a deleted user must not pass to a new one of the same name.
       const isDeleted = differs(generationRows + name) && this.users.delete(name);
@@ -189,15 +145,10 @@ export class UserDirectory {
     return this.learning.promise;
   }
 
-  /** All replicated rows, including those that are not users. */
-  get rows(): ReadonlyMap<string, string> {
-    return this.shared.all;
-  }
-
   /** The SHA-256 of `rows` in hexadecimal, regardless of their order. */
   get digest(): string {
     if (this.rowsDigest === null) {
-      const rows = [...this.rows].sort(([one], [other]) => (one < other ? -1 : 1));
+      const rows = [...this.rows.all].sort(([one], [other]) => (one < other ? -1 : 1));
       this.rowsDigest = this.host.sha256(Buffer.from(JSON.stringify(rows))).toString("hex");
     }
     return this.rowsDigest;
@@ -205,7 +156,7 @@ export class UserDirectory {
 
   /** Differs between a deleted user and a later one of the same name. */
   generationOf(name: string): string {
-    return this.rows.get(generationRows + name) ?? "";
+    return this.rows.get(generationRows + name);
   }
 
   private refresh(name: string): void {
@@ -216,7 +167,7 @@ export class UserDirectory {
 
   private read(name: string): void {
     if (name.startsWith(rulePrefix)) this.rules = null;
-    const rules = this.shared.all.get(name);
+    const rules = this.rows.all.get(name);
     const user = rules === undefined || name.includes(" ") ? null : User.parse(name, rules);
     if (user === null) this.users.delete(name);
     else this.users.set(name, user);
@@ -224,7 +175,7 @@ export class UserDirectory {
 
   /** The "default" user, ignoring the effect of `require`. */
   storedDefault(): User {
-    const rules = this.shared.all.get(defaultName) ?? defaultRules;
+    const rules = this.rows.all.get(defaultName) ?? defaultRules;
     // Rules from a later version may be unknown here. In that case, no client can log in as this
     // user.
     return User.parse(defaultName, rules) ?? new User(defaultName);
@@ -275,36 +226,7 @@ export class UserDirectory {
   /** False while this node has a password, users or parameters that the replicated rows lack. */
   get isStored(): boolean {
     const hasOwnPassword = this.storedDefault().passwords.join() !== this.default.passwords.join();
-    return !hasOwnPassword && !this.locked && this.pending.size === 0;
-  }
-
-  /** The value of a CONFIG parameter in the rows, if any. */
-  storedParameter(name: string): string | undefined {
-    return this.rows.get(parameterRows + name)?.slice(1);
-  }
-
-  /** Like `storedParameter`, but includes the effect of `anticipate`. */
-  parameter(name: string): string | undefined {
-    return this.pending.get(name)?.value ?? this.storedParameter(name);
-  }
-
-  /**
-   * Puts parameters into effect on this node, until they are stored.
-   * @returns a function that returns to the stored values, unless a later call has replaced these.
-   */
-  anticipate(values: ReadonlyMap<string, string>): () => void {
-    const entries = [...values].map(([name, value]) => [name, { value }] as const);
-    for (const [name, entry] of entries) {
-      this.pending.set(name, entry);
-      this.onChange(parameterRows + name);
-    }
-    return () => {
-      for (const [name, entry] of entries) {
-        if (this.pending.get(name) !== entry) continue;
-        this.pending.delete(name);
-        this.onChange(parameterRows + name);
-      }
-    };
+    return !hasOwnPassword && !this.locked && this.parameters.isStored;
   }
 
   /**
@@ -367,7 +289,7 @@ export class UserDirectory {
       throw new CommandError(`ERR Unmatched parenthesis in acl selector starting at '${open}'.`);
     const reset = merged.some(isReset) ? [name] : [];
     let changes: UserChange[] = [];
-    await this.commit(undefined, () => {
+    await this.rows.commit(() => {
       const users = new Map([[name, this.changed(name, merged)]]);
       changes = this.changesTo(users);
       return this.rowsOf(users, reset);
@@ -399,64 +321,13 @@ export class UserDirectory {
     if (names.includes(defaultName))
       throw new CommandError("ERR The 'default' user cannot be removed");
     let changes: UserChange[] = [];
-    await this.commit(undefined, () => {
+    await this.rows.commit(() => {
       const found = names.filter((name) => this.users.has(name));
       const users = new Map(found.map((name) => [name, null]));
       changes = this.changesTo(users);
       return this.rowsOf(users);
     });
     return changes;
-  }
-
-  /**
-   * Unblocks a user's commands, or all commands if the user is null. The latter also makes each
-   * node resume the jobs and indexes that it has suspended before `nowMs`.
-   * @returns the number of blocks removed.
-   * @throws CommandError if the node does not accept writes.
-   */
-  async unblock(user: string | null, nowMs: number): Promise<number> {
-    const isMeant = (name: string): boolean =>
-      name.startsWith(blockRows) && (user === null || name.endsWith(` ${user}`));
-    let found: string[] = [];
-    await this.commit(undefined, () => {
-      found = [...this.shared.all.keys()].filter(isMeant);
-      const lifted = user === null ? [this.row(liftedRow, `${Math.floor(nowMs)}`)] : [];
-      return [...found.map((name) => this.row(name, "")), ...lifted];
-    });
-    return found.length;
-  }
-
-  accessKey(id: string): AccessKey | null {
-    const [user, secret, created] = this.shared.all.get(accessKeyRows + id)?.split(" ") ?? [];
-    return user === undefined ? null : { id, user, secret, createdMs: Number(created) };
-  }
-
-  get accessKeys(): AccessKey[] {
-    return [...this.shared.all.keys()]
-      .filter((name) => name.startsWith(accessKeyRows))
-      .map((name) => this.accessKey(name.slice(accessKeyRows.length)) as AccessKey);
-  }
-
-  /** @throws CommandError if the user does not exist, or if the node does not accept writes. */
-  addAccessKey({ id, user, secret, createdMs }: AccessKey): Promise<void> {
-    return this.commit(undefined, () => {
-      if (!this.users.has(user)) throw new CommandError("ERR there is no such ACL user");
-      if (this.accessKeys.length >= accessKeysMax)
-        throw new CommandError(`ERR there are ${accessKeysMax} access keys already`);
-      return [this.row(accessKeyRows + id, `${user} ${secret} ${createdMs}`), this.nextGuard];
-    });
-  }
-
-  /** @throws CommandError if the key does not exist, or if the node does not accept writes. */
-  deleteAccessKey(id: string): Promise<void> {
-    return this.commit(undefined, () => {
-      if (this.accessKey(id) === null) throw new CommandError("ERR there is no such access key");
-      return [this.row(accessKeyRows + id, "")];
-    });
-  }
-
-  private get nextGuard(): RowChange {
-    return this.row(accessKeyGuard, String(Number(this.shared.all.get(accessKeyGuard) ?? 0) + 1));
   }
 
   /** True while all logins are refused. */
@@ -483,18 +354,15 @@ export class UserDirectory {
    */
   async update(plan: () => Update, write?: SharedUsers["change"]): Promise<UserChange[]> {
     let changes: UserChange[] = [];
-    await this.commit(write, () => {
-      const { users = new Map(), parameters = new Map(), replaced = [], rows = [] } = plan();
+    await this.rows.commit(() => {
+      const { users = new Map(), parameters = new Map(), isEdit = false, rows = [] } = plan();
       changes = this.changesTo(users);
-      const values = [...parameters].map(([name, value]) =>
-        this.row(parameterRows + name, value === null ? "" : `=${value}`),
-      );
-      const former = values
-        .filter(({ from, to }) => from !== "" && from !== to)
-        .map(({ name, from }): SettingValue => [name.slice(parameterRows.length), from.slice(1)]);
-      const reset = this.resetBy(users);
-      return [...this.rowsOf(users, reset, [...former, ...replaced]), ...values, ...rows];
-    });
+      return [
+        ...this.rowsOf(users, this.resetBy(users), { parameters, isEdit }),
+        ...this.parameters.storing(parameters),
+        ...rows,
+      ];
+    }, write);
     return changes.filter(({ before, after }) => String(before) !== String(after));
   }
 
@@ -518,7 +386,7 @@ export class UserDirectory {
 
   /** The replicated rules, by user name. "default" is missing until it is first changed. */
   get storedRules(): Map<string, string> {
-    return new Map([...this.shared.all].filter(([name]) => !name.includes(" ")));
+    return new Map([...this.rows.all].filter(([name]) => !name.includes(" ")));
   }
 
   /**
@@ -533,7 +401,7 @@ export class UserDirectory {
         throw new CommandError("ERR a user has rules that this version does not know");
       return user;
     };
-    return this.commit(undefined, () => {
+    return this.rows.commit(() => {
       const stored = this.storedRules;
       const names = [...stored.keys(), ...wanted.keys()];
       const differing = names.filter((name) => stored.get(name) !== wanted.get(name));
@@ -547,14 +415,13 @@ export class UserDirectory {
   /**
    * @param users - The new users by name, null for a deleted one.
    * @param reset - Names of the users who are kept but lose their access keys.
-   * @param replaced - Other values that the same write replaces.
    */
   private rowsOf(
     users: ReadonlyMap<string, User | null>,
     reset: readonly string[] = [],
-    replaced: readonly SettingValue[] = [],
+    { parameters = new Map(), isEdit = false }: Update = {},
   ): RowChange[] {
-    const rows = [...users].map(([name, user]) => this.row(name, user?.toString() ?? ""));
+    const rows = [...users].map(([name, user]) => this.rows.change(name, user?.toString() ?? ""));
     // A node of an earlier release could not read a user whose rules name a newer command.
     const named = rows.flatMap(({ to }) => [...to.matchAll(/ [+-](([^ |)]+)\|?)/g)]);
     for (const [, rule, command] of named)
@@ -562,53 +429,28 @@ export class UserDirectory {
     rows.push(...this.generationChanges(users));
     const revoked = new Set(reset);
     for (const [name, user] of users) if (user === null) revoked.add(name);
-    if (revoked.size > 0) {
-      const keys = this.accessKeys.filter(({ user }) => revoked.has(user));
-      rows.push(...keys.map(({ id }) => this.row(accessKeyRows + id, "")), this.nextGuard);
-    }
-    const ended = [...replaced, ...this.endedGrants(users), ...this.endedRules(users)];
-    return [...rows, ...this.history.replacing(ended)];
+    // The password that applies only to this node ends too.
+    const former = (name: string): (User | undefined)[] =>
+      name === defaultName ? [this.default, this.storedDefault()] : [this.get(name)];
+    const revocations = this.history.revoking({
+      users: [...users].map(([name, after]) => ({ name, before: former(name), after })),
+      parameters: [...parameters].map(([name, after]) => ({
+        name,
+        before: this.parameters.stored(name),
+        after,
+      })),
+      isEdit,
+    });
+    return [...rows, ...this.accessKeys.revoking(revoked), ...revocations];
   }
 
   private generationChanges(users: ReadonlyMap<string, User | null>): RowChange[] {
-    const generation = this.rows.get(accessKeyGuard) ?? "";
+    const generation = this.rows.get(accessKeyGuard);
     return [...users]
       .filter(([name, user]) => user === null || !this.users.has(name))
-      .map(([name, user]) => this.row(generationRows + name, user === null ? "" : generation))
+      .map(([name, user]) =>
+        this.rows.change(generationRows + name, user === null ? "" : generation),
+      )
       .filter(({ from, to }) => from !== to);
-  }
-
-  private endedRules(users: ReadonlyMap<string, User | null>): SettingValue[] {
-    return [...users].flatMap(([name, user]): SettingValue[] => {
-      const rules = this.rows.get(name);
-      return rules === undefined || rules === user?.toString() ? [] : [[userSetting(name), rules]];
-    });
-  }
-
-  private endedGrants(users: ReadonlyMap<string, User | null>): SettingValue[] {
-    return [...users].flatMap(([name, user]) => {
-      const next = grantsOf(user);
-      const former = [this.get(name), name === defaultName ? this.storedDefault() : undefined];
-      const passwords = [...new Set(former.flatMap((one) => one?.passwords ?? []))];
-      // A sole password also ends when another is added, because `requirepass` would remove that.
-      const isSole =
-        name === defaultName && passwords.length === 1 && (user?.passwords.length ?? 0) > 1;
-      const ended = former.flatMap(grantsOf).filter((grant) => !next.includes(grant));
-      const grants = new Set([...ended, ...(isSole ? passwords : [])]);
-      return [...grants].map((grant): SettingValue => [passwordSettingOf(name), grant]);
-    });
-  }
-
-  private row(name: string, to: string): RowChange {
-    return { name, from: this.shared.all.get(name) ?? "", to };
-  }
-
-  /** `rows` is called again if the same rows were changed concurrently. */
-  private async commit(write: SharedUsers["change"] | undefined, rows: () => RowChange[]) {
-    for (let attempt = 0; attempt < attemptsMax; attempt++) {
-      const changes = rows();
-      if (changes.length === 0 || (await (write?.(changes) ?? this.shared.change(changes)))) return;
-    }
-    throw new CommandError("ERR other clients keep changing the same users; try again");
   }
 }

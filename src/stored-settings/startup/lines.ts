@@ -1,0 +1,88 @@
+/**
+ * Decides what an edited line of an ACL file changes. Hazard: the line may still contain grants
+ * that have been revoked since, and an edit of something else must not bring them back.
+ * @module
+ */
+
+import { parseFile } from "../../state/acl/file.ts";
+import { User } from "../../state/acl/user.ts";
+import {
+  credentialsOf,
+  enabledState,
+  loginGrant,
+  permissionGrant,
+  permitsMore,
+  userSetting,
+  withCredentials,
+} from "../grants.ts";
+import type { UserDirectory } from "../users.ts";
+
+/**
+ * The option of each line, by the name of its setting. It consists of the digests of all rules, of
+ * `on` or `off`, and of each credential. Comments, spelling and `acl-pubsub-default` make no
+ * difference.
+ */
+export function lineOptions({ history, host }: UserDirectory, text: string): Map<string, string> {
+  const { users } = parseFile("", text, { openChannels: false }, host.sha256);
+  const optionOf = (user: User): string =>
+    [String(user), user.enabled ? "on" : "off", ...credentialsOf(user)]
+      .map((one) => history.digestOf(one))
+      .join(" ");
+  return new Map([...users].map(([name, user]) => [userSetting(name), optionOf(user)]));
+}
+
+/** With `nopass`, every password works already, so none can come back. */
+export function isWithheld(users: UserDirectory, stored: User, credential: string): boolean {
+  if (stored.nopass || stored.passwords.includes(credential)) return false;
+  return users.history.isRevoked(loginGrant(stored.name, credential));
+}
+
+interface LineEdit {
+  /** Tests whether the line had a credential, or `on`, before the edit. */
+  wasListed(credential: string): boolean;
+  /** True for the line of "default" beside `requirepass`, which alone gives it a password. */
+  readonly addsNone: boolean;
+}
+
+function credentialsAfter(
+  users: UserDirectory,
+  line: User,
+  stored: User,
+  { wasListed, addsNone }: LineEdit,
+) {
+  const listed = credentialsOf(line);
+  const present = credentialsOf(stored);
+  const added = listed.filter((one) => stored.nopass || !(present.includes(one) || wasListed(one)));
+  const given = added.filter((one) => !addsNone && !isWithheld(users, stored, one));
+  if (given.length > 0 || stored.nopass)
+    return listed.filter((one) => given.includes(one) || present.includes(one));
+  const kept = present.filter((one) => listed.includes(one) || !wasListed(one));
+  // A password that is withheld does not replace the last one, which would lock all clients out.
+  return kept.length === 0 && added.length > 0 ? present : kept;
+}
+
+/**
+ * @param line - The user as the edited line describes it.
+ * @param found - The user as it is now, if it exists.
+ * @returns the user after the edit, or undefined if it stays deleted.
+ */
+export function afterEdit(
+  users: UserDirectory,
+  line: User,
+  found: User | undefined,
+  edit: LineEdit,
+): User | undefined {
+  const { history } = users;
+  const stored = found ?? new User(line.name);
+  const isRevoked = history.isRevoked(loginGrant(line.name, enabledState));
+  const staysOff = !stored.enabled && (isRevoked || edit.wasListed(enabledState));
+  if (found === undefined && line.enabled && staysOff) return undefined;
+  // 1.0.0-rc.5 has recorded whole lines.
+  const grants = [permissionGrant(line), [userSetting(line.name), String(line)] as const];
+  const keepsPermissions =
+    permitsMore(line, stored) && grants.some((one) => history.isRevoked(one));
+  const credentials = credentialsAfter(users, line, stored, edit);
+  const user = withCredentials(keepsPermissions ? stored : line, credentials);
+  user.change(line.enabled && !staysOff ? "on" : "off");
+  return user;
+}

@@ -1,0 +1,31 @@
+/**
+ * Loads an ACL file by command, and records it as this node's file.
+ * @module
+ */
+
+import type { User } from "../../state/acl/user.ts";
+import { defaultName } from "../../state/acl/user.ts";
+import { credentialsOf, withCredentials } from "../grants.ts";
+import type { UserChange, UserDirectory } from "../users.ts";
+import { lineOptions } from "./lines.ts";
+
+/**
+ * Replaces all users with those in a file. As a command, it may bring back any grant.
+ * @param hasPassword - True if the node has `requirepass`, which `nopass` then does not remove.
+ * @throws CommandError if the node does not accept writes.
+ */
+export function loadUsers(
+  users: UserDirectory,
+  found: ReadonlyMap<string, User>,
+  text: string,
+  hasPassword = false,
+): Promise<UserChange[]> {
+  return users.update(() => {
+    const next = users.replacedBy(found);
+    const line = found.get(defaultName);
+    if (hasPassword && line?.nopass)
+      next.set(defaultName, withCredentials(line, credentialsOf(users.default)));
+    const rows = users.history.recording("users", { options: lineOptions(users, text), text });
+    return { users: next, isEdit: true, rows };
+  });
+}

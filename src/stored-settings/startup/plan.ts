@@ -1,0 +1,193 @@
+/**
+ * Decides which startup options change the settings that are stored with the data, and changes
+ * nothing. An option is an *edit* if it differs from what this node has last read from, or written
+ * to, its files. Every edit applies, except that it brings back no grant (see `grants.ts`) that a
+ * command or another node's file has revoked. The order of edits and commands is never needed.
+ *
+ * For example, the operator sets the password B by command, copies it into the file, and later sets
+ * C. The next start finds the edit from A to B, but B is revoked, so C stays and B is reported.
+ *
+ * | A node without a record that | takes an option that differs from the stored value |
+ * |---|---|
+ * | has joined a group, or finds the files of other nodes recorded | for no edit |
+ * | was restored or promoted | for a conflict, unless `prefer-settings` decides |
+ * | is the first one | for an edit |
+ * @module
+ */
+import { isAuditRule } from "../../state/acl/audit-rules.ts";
+import { defaultName, User } from "../../state/acl/user.ts";
+import { credentialsOf, isRiskier } from "../grants.ts";
+import type { OptionRecord, OptionSet } from "../history.ts";
+import { afterEdit, isWithheld } from "./lines.ts";
+import type { StartingNode, StoredParameter } from "./node.ts";
+import {
+  lineOffers,
+  type Offer,
+  omissionOffer,
+  parameterOffer,
+  passwordOffer,
+  type StartupOptions,
+  storedUser,
+  type UserFile,
+  userOf,
+} from "./options.ts";
+
+export interface Decision extends Offer {
+  readonly set: OptionSet;
+  readonly verdict: "stays" | "applies" | "conflict";
+  /** The stored value on which the verdict is based. */
+  readonly before: string;
+  /** The value to store if the option applies. For a line, it may differ from `wanted`. */
+  readonly after: string;
+  /** See `OptionRecord.idle`. */
+  readonly isIdle: boolean;
+}
+
+/** What the options are compared with, or else which side wins. */
+type Base = OptionRecord | "stored" | "startup" | "ask";
+
+const nothing: OptionRecord = { options: new Map() };
+
+export function optionsOf(offers: readonly Offer[]): Map<string, string> {
+  return new Map(
+    offers.flatMap(({ name, option }) => (option === undefined ? [] : [[name, option]])),
+  );
+}
+
+export class StartupPlan {
+  private readonly node: StartingNode;
+  private readonly options: StartupOptions;
+
+  constructor(node: StartingNode, options: StartupOptions) {
+    this.node = node;
+    this.options = options;
+  }
+
+  private get users() {
+    return this.node.users;
+  }
+
+  /** @throws CONFIG_INVALID. */
+  decide(): Decision[] {
+    const { password, file, parameters: given } = this.options;
+    const parameters = given === undefined ? [] : this.ofParameters(given);
+    const channels = parameters.find(({ name }) => name === "acl-pubsub-default")?.after;
+    const lines = file === undefined ? [] : this.ofFile(file, channels === "allchannels");
+    return [
+      ...(password === undefined ? [] : [this.ofPassword(password)]),
+      ...lines,
+      ...parameters,
+    ];
+  }
+
+  /** Every start records its parameters, so a node with only that record has lacked the others. */
+  private baseOf(set: OptionSet): Base {
+    const { history } = this.users;
+    if (this.node.isJoining) return "stored";
+    const record = history.record(set);
+    if (record !== null) return record;
+    if (history.record("parameters") !== null) return nothing;
+    if (history.isRestored) return this.options.prefer ?? "ask";
+    const isOfOthers =
+      set === "users" ? history.hasFile : this.node.isMember && history.hasRecord(set);
+    return isOfOthers ? "stored" : nothing;
+  }
+
+  /** @param edit - Returns the value after an edit, without what is withheld. */
+  private judged(set: OptionSet, offer: Offer, base: Base, edit: () => string): Decision {
+    const { name, option } = offer;
+    const before = offer.stored();
+    const isRecord = typeof base !== "string";
+    const isEdit = isRecord ? option !== base.options.get(name) : base !== "stored";
+    const after = isEdit ? edit() : before;
+    const verdict = after === before ? "stays" : base === "ask" ? "conflict" : "applies";
+    const wasIdle = isRecord ? !isEdit && base.idle?.has(name) === true : this.node.isJoining;
+    const isIdle = wasIdle && option !== undefined && after !== offer.wanted();
+    return { ...offer, set, verdict, before, after, isIdle };
+  }
+
+  /** A configured password needs no edit to close a database, or to open a restored one. */
+  private baseOfDefault(set: OptionSet): Base {
+    const base = this.baseOf(set);
+    const { enabled, nopass, passwords } = this.users.storedDefault();
+    const isUnset = enabled && passwords.length === 0 && (nopass || typeof base === "string");
+    return isUnset && !this.node.isJoining ? nothing : base;
+  }
+
+  private ofPassword(password: string): Decision {
+    const { users } = this;
+    const offer = passwordOffer(users, password);
+    const base = this.options.passwordYields ? "stored" : this.baseOfDefault("password");
+    return this.judged("password", offer, base, () =>
+      isWithheld(users, users.storedDefault(), password) ? offer.stored() : password,
+    );
+  }
+
+  private ofFile(file: UserFile, openChannels: boolean): Decision[] {
+    const { users } = this;
+    const { history } = users;
+    const hasPassword = this.options.password !== undefined && !this.options.passwordYields;
+    const lines = lineOffers(users, file, { openChannels, hasPassword });
+    const options = optionsOf(lines);
+    const isKnown = history.record("users") === null && history.knowsFile(file.text);
+    const base = isKnown ? "stored" : this.baseOf("users");
+    const rules = users.all.filter(isAuditRule).map(({ name }) => name);
+    const omissions = [...users.storedRules.keys()]
+      .filter((name) => !rules.includes(name) && name !== defaultName)
+      .map((name) => omissionOffer(users, file, name))
+      .filter(({ name }) => !options.has(name))
+      .map((offer) => this.judged("users", offer, base, () => ""));
+    return [...lines.map((line) => this.ofLine(line, base, hasPassword)), ...omissions];
+  }
+
+  private ofLine(offer: Offer, ofFile: Base, hasPassword: boolean): Decision {
+    const { users } = this;
+    const name = userOf(offer.name);
+    const line = User.parse(name, offer.wanted()) as User;
+    const closes = name === defaultName && line.passwords.length > 0;
+    const base = closes && this.baseOfDefault("users") === nothing ? nothing : ofFile;
+    const former = typeof base === "string" ? null : (base.options.get(offer.name) ?? "");
+    const stored = storedUser(users, name);
+    // A restored user's passwords count as the former line, so that the new line replaces them.
+    const wasListed = (one: string): boolean =>
+      former?.includes(users.history.digestOf(one)) ?? credentialsOf(stored).includes(one);
+    const edit = { wasListed, addsNone: hasPassword && name === defaultName };
+    return this.judged("users", offer, base, () =>
+      String(afterEdit(users, line, stored, edit) ?? ""),
+    );
+  }
+
+  private ofParameters(given: ReadonlyMap<string, string>): Decision[] {
+    const { history } = this.users;
+    const recorded = this.baseOf("parameters");
+    return this.node.parameters.map((parameter): Decision => {
+      const offer = parameterOffer(this.users, parameter, given.get(parameter.name));
+      const { name, option } = offer;
+      const wanted = offer.wanted();
+      const stored = offer.stored();
+      const base = history.hasParameters
+        ? recorded
+        : this.baseOfOldData(parameter, offer, recorded);
+      // The removal of an option that has never had an effect has none either.
+      const isIdle = typeof base === "string" ? history.hasParameters : base.idle?.has(name);
+      const wasInEffect =
+        typeof base !== "string" && base.options.get(name) === history.digestOf(stored);
+      const stays =
+        (option === undefined && isIdle && !wasInEffect) ||
+        (name === "databases" && Number(wanted) < Number(stored)) ||
+        (isRiskier(name, wanted, stored) && history.isRevoked([name, wanted]));
+      return this.judged("parameters", offer, base, () => (stays ? stored : wanted));
+    });
+  }
+
+  /** Keeps the value that 1.0.0-rc.4 would have used. A single node ignored the stored ones. */
+  private baseOfOldData(parameter: StoredParameter, { option, stored }: Offer, base: Base): Base {
+    const { isMember, isJoining } = this.node;
+    if (isJoining) return "stored";
+    const isUnset = parameter.isThreshold
+      ? stored() === parameter.defaultValue
+      : parameter.stored() === undefined || (!isMember && base === nothing);
+    if (isUnset) return "startup";
+    return base === nothing || option === undefined ? "stored" : base;
+  }
+}
