@@ -86,9 +86,9 @@ unixsocket ${socket}\nunixsocketperm 660\nmaxmemory 1gb\n`;
   expect(await send("CONFIG", "SET", "kek", "env:A")).toContain("when the node starts");
   expect(statSync(socket).mode & 0o777).toBe(0o660);
   const output = server.process?.output ?? "";
-  const reports = output.split("\n").filter((line) => line.includes("have no effect"));
+  const reports = output.split("\n").filter((line) => /have no effect|are overruled/.test(line));
   expect(reports).toEqual([
-    expect.stringContaining("the database has other values: databases."),
+    expect.stringContaining("(databases) are overruled"),
     expect.stringMatching(/appendonly, .*appendfsync, /),
   ]);
   expect(output).toContain("maxmemory limits the size");

@@ -14,7 +14,9 @@ test("stored settings: health names an overruled option until the file is rewrit
   writeFileSync(config, `${policy} allkeys-lru\nhash-max-listpack-entries 9\n`, { mode: 0o600 });
   const server = await new Server({ flags: ["--config", config] }).start();
   const overruled = async () =>
-    /startup options \((.*)\):.*\[overruled-option]/.exec((await server.run("health")).output)?.[1];
+    /startup options \((.*?)\) are .*\[overruled-option]/.exec(
+      (await server.run("health")).output,
+    )?.[1];
   expect(await overruled()).toBe(undefined);
   const first = await server.client();
   await first.call("MULTI");
@@ -62,7 +64,9 @@ test("stored settings: the options of the library follow the same rule", async (
     const client = await Client.open(await db.listen({ port: 0, password: "leaked" }));
     expect(String(await client.call("AUTH", "leaked").catch(String))).toContain("WRONGPASS");
     expect(String(await client.call("AUTH", "current"))).toBe("OK");
-    expect(warnings.mock.calls.join()).toMatch(/values: maxmemory\..*values: requirepass\./);
+    expect(warnings.mock.calls.join()).toMatch(
+      /\(maxmemory\) are overruled.*\(requirepass\) are withheld/,
+    );
     await db.backup();
   }
   const copy = { ...common, dataDir: `${folder}/copy` };

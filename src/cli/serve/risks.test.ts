@@ -167,10 +167,12 @@ test("risks: an import is reported until it has finished", () => {
 });
 
 test("risks: overruled options are named", () => {
-  expect(risks({}, { overruled: [] })).toEqual([]);
-  const found = risks({}, { overruled: ["requirepass", "maxmemory"] });
+  expect(risks({}, { ignored: [] })).toEqual([]);
+  const option = { name: "maxmemory", label: "maxmemory", command: "CONFIG SET maxmemory 7" };
+  const found = risks({}, { ignored: [{ ...option, isWithheld: true }] });
   expect(brief(found)).toBe("overruled-option advisory");
-  expect(found[0].what).toContain("(requirepass, maxmemory)");
+  expect(found[0].what).toContain("(maxmemory) are withheld");
+  expect(found[0].todo).toContain(option.command);
 });
 
 test("risks: an old feature level is reported with the fixes that it lacks", () => {

@@ -18,6 +18,7 @@ import type { KeyringInfo } from "../../replica/api/key-api.ts";
 import type { AdminBackend } from "../../servers/admin/backend.ts";
 import { erasedInEtcd, type Risk } from "../../servers/admin/doctor/risks.ts";
 import type { RedisServer } from "../../servers/redis/server/server.ts";
+import { describeIgnored, type IgnoredOption } from "../../stored-settings/startup/report.ts";
 import type { UserDirectory } from "../../stored-settings/users.ts";
 import type { CliContext } from "../context.ts";
 import { isInside } from "../paths.ts";
@@ -131,7 +132,7 @@ export interface RiskFacts {
   readonly backup: Pick<BackupStatus, "drillMs"> | undefined;
   readonly plaintextInEtcd?: ClusterStatus["plaintextInEtcd"];
   /** The startup options that differ from the stored values. */
-  readonly overruled?: readonly string[] | undefined;
+  readonly ignored?: readonly IgnoredOption[] | undefined;
   /** Null until clients can connect. */
   readonly clients: {
     readonly users: Pick<UserDirectory, "default" | "all">;
@@ -144,7 +145,7 @@ export interface RiskFacts {
 export function riskFacts(
   { clock, disk }: Pick<CliContext, "clock" | "disk">,
   node: Pick<AdminBackend, "metrics" | "keys" | "engine">,
-  listening: { readonly redis?: RedisServer; overruled?(): readonly string[] } | null,
+  listening: { readonly redis?: RedisServer; ignored?(): readonly IgnoredOption[] } | null,
 ): RiskFacts {
   const redis = listening?.redis ?? null;
   const { backup, cluster, erasure, featureLevel, oldFormatKeys, nearLimits, isImporting } =
@@ -162,7 +163,7 @@ export function riskFacts(
     backup,
     erasure,
     plaintextInEtcd: cluster?.plaintextInEtcd,
-    overruled: listening?.overruled?.(),
+    ignored: listening?.ignored?.(),
     clients: redis && { users: redis.users, parameter: (name) => redis.settings.get(name) },
   };
 }
@@ -296,17 +297,11 @@ function importRisks({ isImporting }: RiskFacts): Found {
   ];
 }
 
-function optionRisks({ overruled = [] }: RiskFacts): Found {
-  return [
-    overruled.length > 0 && {
-      name: "overruled-option",
-      level: "advisory",
-      what: `the database has other values than these startup options (${overruled.join(", ")})`,
-      todo:
-        "the stored values are in effect; copy them to the configuration, or change them with " +
-        "CONFIG SET or ACL LOAD (docs/operations/configuration.md#stored-settings)",
-    },
-  ];
+function optionRisks({ ignored = [] }: RiskFacts): Found {
+  if (ignored.length === 0) return [];
+  const { what, todo } = describeIgnored(ignored);
+  const page = "docs/operations/configuration.md#stored-settings";
+  return [{ name: "overruled-option", level: "advisory", what, todo: `${todo} (${page})` }];
 }
 
 function memoryRisks({ maySwapInPlaintext }: RiskFacts): Found {

@@ -24,6 +24,7 @@ import type { AdminBackend } from "../../servers/admin/backend.ts";
 import type { Risk } from "../../servers/admin/doctor/risks.ts";
 import type { OldFiles } from "../../servers/redis/old-files.ts";
 import type { RedisServer } from "../../servers/redis/server/server.ts";
+import type { IgnoredOption } from "../../stored-settings/startup/report.ts";
 import type { CliContext } from "../context.ts";
 import { healthCheckWarnings, volumeWarnings, withHostAdvice } from "../image/checks.ts";
 import { defaultKeyFile, defaultKeyPath } from "../key-file.ts";
@@ -61,9 +62,9 @@ export interface Listening {
    * @throws SERVER_TLS_INVALID.
    */
   prepareTls?(settings: Settings): ReturnType<Reloadable>;
-  /** Names the startup options that differ from the stored values. */
-  overruled?(): readonly string[];
-  /** Tells `overruled` what the configuration contains now. */
+  /** The startup options that differ from the stored values. */
+  ignored?(): readonly IgnoredOption[];
+  /** Tells `ignored` what the configuration contains now. */
   reread?(settings: Settings): void;
   close(): Promise<void>;
 }

@@ -9,6 +9,7 @@ import { User } from "../../state/acl/user.ts";
 import {
   credentialsOf,
   enabledState,
+  grantsBeyond,
   loginGrant,
   permissionGrant,
   permitsMore,
@@ -35,6 +36,27 @@ export function lineOptions({ history, host }: UserDirectory, text: string): Map
 export function isWithheld(users: UserDirectory, stored: User, credential: string): boolean {
   if (stored.nopass || stored.passwords.includes(credential)) return false;
   return users.history.isRevoked(loginGrant(stored.name, credential));
+}
+
+function hasRevokedPermissions({ history }: UserDirectory, line: User, stored: User): boolean {
+  if (!permitsMore(line, stored)) return false;
+  // 1.0.0-rc.5 has recorded whole lines.
+  const wholeLine = [userSetting(line.name), String(line)] as const;
+  return history.isRevoked(permissionGrant(line)) || history.isRevoked(wholeLine);
+}
+
+/** True if the line has a grant that the user lacks because it has been revoked. */
+export function hasRevokedGrant(
+  users: UserDirectory,
+  line: User,
+  found: User | undefined,
+): boolean {
+  const stored = found ?? new User(line.name);
+  const grants = grantsBeyond(line, stored);
+  return (
+    grants.some((grant) => users.history.isRevoked(grant)) ||
+    hasRevokedPermissions(users, line, stored)
+  );
 }
 
 interface LineEdit {
@@ -77,12 +99,11 @@ export function afterEdit(
   const isRevoked = history.isRevoked(loginGrant(line.name, enabledState));
   const staysOff = !stored.enabled && (isRevoked || edit.wasListed(enabledState));
   if (found === undefined && line.enabled && staysOff) return undefined;
-  // 1.0.0-rc.5 has recorded whole lines.
-  const grants = [permissionGrant(line), [userSetting(line.name), String(line)] as const];
-  const keepsPermissions =
-    permitsMore(line, stored) && grants.some((one) => history.isRevoked(one));
   const credentials = credentialsAfter(users, line, stored, edit);
-  const user = withCredentials(keepsPermissions ? stored : line, credentials);
+  const user = withCredentials(
+    hasRevokedPermissions(users, line, stored) ? stored : line,
+    credentials,
+  );
   user.change(line.enabled && !staysOff ? "on" : "off");
   return user;
 }

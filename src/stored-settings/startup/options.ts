@@ -7,10 +7,16 @@
 import { parseFile } from "../../state/acl/file.ts";
 import type { User } from "../../state/acl/user.ts";
 import { defaultName } from "../../state/acl/user.ts";
-import { credentialsOf, passwordSetting, userSetting, withCredentials } from "../grants.ts";
+import {
+  credentialsOf,
+  isRiskier,
+  passwordSetting,
+  userSetting,
+  withCredentials,
+} from "../grants.ts";
 import type { UserDirectory } from "../users.ts";
-import { lineOptions } from "./lines.ts";
-import type { StoredParameter } from "./node.ts";
+import { hasRevokedGrant, isWithheld, lineOptions } from "./lines.ts";
+import type { StartingNode, StoredParameter } from "./node.ts";
 
 /** An ACL file, or the `user` lines of a configuration file. */
 export interface UserFile {
@@ -45,16 +51,28 @@ export interface Offer {
   /** The value that the option, or its absence, asks for. "" stands for a user's deletion. */
   wanted(): string;
   stored(): string;
+  /** True if `wanted` has a grant that the stored value lacks, because it has been revoked. */
+  isRevoked(): boolean;
+  /** The command that stores `wanted`, with placeholders for secrets. Null if there is none. */
+  readonly command: string | null;
 }
 
-export function passwordOffer(users: UserDirectory, password: string): Offer {
+/** @param yields - See `passwordYields`. The end of that state is an edit. */
+export function passwordOffer(users: UserDirectory, password: string, yields: boolean): Offer {
   return {
     name: passwordSetting,
     label: passwordSetting,
-    option: users.history.digestOf(password),
+    option: users.history.digestOf(yields ? `overridden ${password}` : password),
     wanted: () => password,
     stored: () => credentialsOf(users.storedDefault()).join(),
+    isRevoked: () => isWithheld(users, users.storedDefault(), password),
+    command: "CONFIG SET requirepass PASSWORD",
   };
+}
+
+/** The number of databases can only grow. */
+export function wouldShrink(name: string, wanted: string, stored: string): boolean {
+  return name === "databases" && Number(wanted) < Number(stored);
 }
 
 /** @param text - The option, if it was given. @throws CONFIG_INVALID. */
@@ -63,7 +81,8 @@ export function parameterOffer(
   parameter: StoredParameter,
   text: string | undefined,
 ): Offer {
-  const { name, defaultValue, normalized, stored } = parameter;
+  const { name, defaultValue, normalized } = parameter;
+  const stored = (): string => normalized(parameter.stored() ?? defaultValue);
   const wanted = text === undefined ? defaultValue : normalized(text);
   return {
     name,
@@ -71,7 +90,9 @@ export function parameterOffer(
     parameter,
     option: text === undefined ? undefined : users.history.digestOf(wanted),
     wanted: () => wanted,
-    stored: () => normalized(stored() ?? defaultValue),
+    stored,
+    isRevoked: () => isRiskier(name, wanted, stored()) && users.history.isRevoked([name, wanted]),
+    command: wouldShrink(name, wanted, stored()) ? null : `CONFIG SET ${name} ${wanted || '""'}`,
   };
 }
 
@@ -91,24 +112,35 @@ function lineNumbers(text: string): Map<string | undefined, number> {
   return new Map(text.split("\n").map((line, n) => [/^\s*user (\S+)/.exec(line)?.[1], n + 1]));
 }
 
+/** In a group, the leader runs ACL LOAD. The command cannot read `user` lines. */
+function commandFor({ isMember }: StartingNode, { setting }: UserFile): string {
+  if (setting === "user") return "ACL SETUSER NAME reset RULES";
+  return isMember ? "ACL LOAD, which reads the leader's file" : "ACL LOAD";
+}
+
 /** One offer for each line. Beside `requirepass`, that of "default" needs no password. */
 export function lineOffers(
-  users: UserDirectory,
-  { setting, text }: UserFile,
+  node: StartingNode,
+  file: UserFile,
   how: { readonly openChannels: boolean; readonly hasPassword: boolean },
 ): Offer[] {
+  const { users } = node;
+  const { setting, text } = file;
   const options = lineOptions(users, text);
   const numbers = lineNumbers(text);
   const place = setting === "user" ? "directive" : "line";
   return [...parseFile("", text, how, users.host.sha256).users].map(([name, user]) => {
     const isOverridden = name === defaultName && how.hasPassword && user.passwords.length === 0;
+    const line = (): User =>
+      isOverridden ? withCredentials(user, credentialsOf(users.storedDefault())) : user;
     return {
       name: userSetting(name),
       label: `${setting} (${place} ${numbers.get(name)})`,
       option: options.get(userSetting(name)),
-      wanted: () =>
-        String(isOverridden ? withCredentials(user, credentialsOf(users.storedDefault())) : user),
+      wanted: () => String(line()),
       stored: () => storedRules(users, name),
+      isRevoked: () => hasRevokedGrant(users, line(), storedUser(users, name)),
+      command: commandFor(node, file),
     };
   });
 }
@@ -121,5 +153,7 @@ export function omissionOffer(users: UserDirectory, { setting }: UserFile, name:
     option: undefined,
     wanted: () => "",
     stored: () => storedRules(users, name),
+    isRevoked: () => false,
+    command: "ACL DELUSER NAME",
   };
 }

@@ -16,9 +16,9 @@
  */
 import { isAuditRule } from "../../state/acl/audit-rules.ts";
 import { defaultName, User } from "../../state/acl/user.ts";
-import { credentialsOf, isRiskier } from "../grants.ts";
+import { credentialsOf } from "../grants.ts";
 import type { OptionRecord, OptionSet } from "../history.ts";
-import { afterEdit, isWithheld } from "./lines.ts";
+import { afterEdit } from "./lines.ts";
 import type { StartingNode, StoredParameter } from "./node.ts";
 import {
   lineOffers,
@@ -30,6 +30,7 @@ import {
   storedUser,
   type UserFile,
   userOf,
+  wouldShrink,
 } from "./options.ts";
 
 export interface Decision extends Offer {
@@ -115,25 +116,24 @@ export class StartupPlan {
   }
 
   private ofPassword(password: string): Decision {
-    const { users } = this;
-    const offer = passwordOffer(users, password);
-    const base = this.options.passwordYields ? "stored" : this.baseOfDefault("password");
-    return this.judged("password", offer, base, () =>
-      isWithheld(users, users.storedDefault(), password) ? offer.stored() : password,
-    );
+    const { passwordYields = false } = this.options;
+    const offer = passwordOffer(this.users, password, passwordYields);
+    const base = passwordYields ? "stored" : this.baseOfDefault("password");
+    const edit = (): string => (offer.isRevoked() ? offer.stored() : password);
+    return this.judged("password", offer, base, edit);
   }
 
   private ofFile(file: UserFile, openChannels: boolean): Decision[] {
     const { users } = this;
     const { history } = users;
     const hasPassword = this.options.password !== undefined && !this.options.passwordYields;
-    const lines = lineOffers(users, file, { openChannels, hasPassword });
+    const lines = lineOffers(this.node, file, { openChannels, hasPassword });
     const options = optionsOf(lines);
     const isKnown = history.record("users") === null && history.knowsFile(file.text);
     const base = isKnown ? "stored" : this.baseOf("users");
-    const rules = users.all.filter(isAuditRule).map(({ name }) => name);
+    const rules = new Set(users.all.filter(isAuditRule).map(({ name }) => name));
     const omissions = [...users.storedRules.keys()]
-      .filter((name) => !rules.includes(name) && name !== defaultName)
+      .filter((name) => !rules.has(name) && name !== defaultName)
       .map((name) => omissionOffer(users, file, name))
       .filter(({ name }) => !options.has(name))
       .map((offer) => this.judged("users", offer, base, () => ""));
@@ -174,8 +174,8 @@ export class StartupPlan {
         typeof base !== "string" && base.options.get(name) === history.digestOf(stored);
       const stays =
         (option === undefined && isIdle && !wasInEffect) ||
-        (name === "databases" && Number(wanted) < Number(stored)) ||
-        (isRiskier(name, wanted, stored) && history.isRevoked([name, wanted]));
+        wouldShrink(name, wanted, stored) ||
+        offer.isRevoked();
       return this.judged("parameters", offer, base, () => (stays ? stored : wanted));
     });
   }

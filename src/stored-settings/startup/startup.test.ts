@@ -18,6 +18,7 @@ import {
 } from "../testing/starts.ts";
 import type { UserDirectory } from "../users.ts";
 import { loadUsers } from "./load.ts";
+import { labelsOf } from "./report.ts";
 
 let node: TestNode;
 let users: UserDirectory;
@@ -32,7 +33,7 @@ let started: Awaited<ReturnType<typeof startWith>>;
 
 async function start(configuration: Configuration): Promise<string[]> {
   started = await startWith(node, configuration);
-  return started.overruled.labels;
+  return labelsOf(started.ignored);
 }
 const restore = () =>
   users.rows.commit(() => laterRevocations(users.rows.all, users.rows.all, users.host).changes);
@@ -92,7 +93,7 @@ test("startup options: a rewritten value is no edit when a flag stops hiding it"
   const startup = await startWith(node, flags);
   await configSet(node, "requirepass", "b");
   await configSet(node, policy, "allkeys-lru");
-  await startup.noteWritten((name) => name === "requirepass" || name === policy, undefined);
+  await startup.noteWritten(new Set(["requirepass", policy]), undefined);
   await configSet(node, "requirepass", "c");
   await configSet(node, policy, "noeviction");
   for (const configuration of [flags, file, file]) await start(configuration);
@@ -120,13 +121,13 @@ test("startup options: an option is reported while its value is not in effect", 
     users: ["default on nopass"],
     parameters,
   });
-  expect(startup.overruled.labels).toEqual([]);
+  expect(labelsOf(startup.ignored)).toEqual([]);
   expect(parameterOf(node, "notify-keyspace-events")).toBe("AKEn");
   await configSet(node, policy, "noeviction");
   await configSet(node, "requirepass", "b");
-  expect(startup.overruled.labels).toEqual(["requirepass", policy]);
+  expect(labelsOf(startup.ignored)).toEqual(["requirepass", policy]);
   startup.reread({ password: digestOf("b"), parameters: new Map([[policy, "noeviction"]]) });
-  expect(startup.overruled.labels).toEqual([]);
+  expect(labelsOf(startup.ignored)).toEqual([]);
 });
 
 test("startup options: an unchanged start writes nothing", async () => {
@@ -209,7 +210,7 @@ test("ACL file: a change of acl-pubsub-default is no edit of the lines", async (
 });
 
 const save = (...lines: string[]) =>
-  started.noteWritten(() => false, { setting: "aclfile", text: fileOf(lines) });
+  started.noteWritten(new Set(), { setting: "aclfile", text: fileOf(lines) });
 
 test("ACL file: one that is put back after ACL SAVE is an edit, but revives nobody", async () => {
   await start({ users: ["leaver on >x"] });

@@ -14,20 +14,22 @@ import { StrongroomError } from "../../base/errors.ts";
 import type { Scheduler } from "../../base/ports.ts";
 import { retry } from "../../base/retry.ts";
 import { withTimeout } from "../../base/timeout.ts";
+import { isAuditRule } from "../../state/acl/audit-rules.ts";
 import { defaultName, User } from "../../state/acl/user.ts";
+import { CommandError } from "../../state/keyspace/errors.ts";
 import type { RowChange } from "../../state/keyspace/stored-rows.ts";
-import { isRiskier, passwordSetting } from "../grants.ts";
+import { isRiskier, passwordSetting, userSetting } from "../grants.ts";
 import type { OptionSet } from "../history.ts";
 import type { Update, UserChange } from "../users.ts";
 import { lineOptions } from "./lines.ts";
 import type { StartingNode } from "./node.ts";
 import { recordOf, type StartupOptions, type UserFile, userOf } from "./options.ts";
 import { type Decision, optionsOf, StartupPlan } from "./plan.ts";
+import { type IgnoredOption, labelsOf, type Unlisted } from "./report.ts";
 
 const retryMs = 200;
 /** A start waits this long. Later attempts run in the background. */
 const waitMsMax = 5000;
-const labelsMax = 20;
 
 export interface StartupHooks {
   readonly scheduler: Scheduler;
@@ -41,18 +43,21 @@ export interface StartupHooks {
   failing(labels: readonly string[], error: unknown): void;
 }
 
-function labelsOf(decisions: readonly Decision[]): string[] {
-  const labels = [...new Set(decisions.map(({ label }) => label))];
-  const more = labels.length - labelsMax;
-  return more > 0 ? [...labels.slice(0, labelsMax), `${more} more`] : labels;
-}
-
 /** Changes nothing. @throws RESTORE_SETTINGS_DIFFER, CONFIG_INVALID. */
 export function decideStart(node: StartingNode, options: StartupOptions): Decision[] {
   const decisions = new StartupPlan(node, options).decide();
   const conflicts = decisions.filter(({ verdict }) => verdict === "conflict");
   if (conflicts.length === 0) return decisions;
   throw new StrongroomError("RESTORE_SETTINGS_DIFFER", labelsOf(conflicts).join(", "));
+}
+
+/** The reply to ACL SAVE or CONFIG REWRITE if only the record fails. A bug passes unchanged. */
+export function notRecorded(error: unknown): unknown {
+  if (!(error instanceof CommandError || error instanceof StrongroomError)) return error;
+  return new CommandError(
+    `ERR the file was written, but the node could not record its contents (${error.message}). ` +
+      "Repeat the command before you edit the file, or the next start may miss the edit",
+  );
 }
 
 export class StartupSettings {
@@ -81,27 +86,46 @@ export class StartupSettings {
     return this.node.users;
   }
 
-  /** The options that differ from the values in effect, as labels and as names of settings. */
-  get overruled(): { labels: string[]; names: string[] } {
+  /** The options that differ from the values in effect. */
+  get ignored(): IgnoredOption[] {
     const pending = new Set([...this.edits.keys()].map(({ name }) => name));
     // An edit that was made after the start waits for the next one.
     const isDue = ({ verdict, stored, before }: Decision): boolean =>
       this.current !== this.decisions && verdict === "applies" && stored() === before;
-    const found = this.current
-      .filter((one) => !isDue(one))
-      .filter(({ option }) => option !== undefined)
-      .filter(({ name, wanted, stored }) => !pending.has(name) && wanted() !== stored());
-    return { labels: labelsOf(found), names: found.map(({ name }) => name) };
+    return this.current
+      .filter((one) => one.option !== undefined && !pending.has(one.name) && !isDue(one))
+      .filter(({ wanted, stored }) => wanted() !== stored())
+      .map((one) => ({
+        name: one.name,
+        label: one.label,
+        command: one.command,
+        isWithheld: one.isRevoked(),
+      }));
   }
 
-  /** The users and the risky parameters that only a command has asked for. */
-  get unnamed(): string[] {
-    const isOpen = ({ set, name, option, after, wanted }: Decision): boolean =>
-      option === undefined && (set === "users" ? after !== "" : isRiskier(name, after, wanted()));
-    return labelsOf(this.decisions.filter(isOpen));
+  /** What the start has left in effect, although no option asks for it. */
+  get unlisted(): Unlisted {
+    const { users, decisions } = this;
+    // A user whose removal is still to be stored is not in effect, because nobody can log in.
+    const isHandled = ({ option, verdict }: Decision) =>
+      option !== undefined || verdict === "applies";
+    const handled = new Set(decisions.filter(isHandled).map(({ name }) => name));
+    const limits = decisions.filter(
+      ({ name, after, wanted }) => !handled.has(name) && isRiskier(name, after, wanted()),
+    );
+    const withoutLine = users.all.filter(({ name }) => !handled.has(userSetting(name)));
+    const hasPassword = ({ name, enabled, passwords }: User): boolean =>
+      name === defaultName && enabled && passwords.length > 0;
+    return {
+      hasPassword: !handled.has(passwordSetting) && withoutLine.some(hasPassword),
+      limits: new Map(limits.map(({ name, after }) => [name, after])),
+      users: withoutLine
+        .filter((user) => user.name !== defaultName && !isAuditRule(user))
+        .map(({ name }) => name),
+    };
   }
 
-  /** Tells `overruled` what the configuration contains now. It changes no setting. */
+  /** Tells `ignored` what the configuration contains now. It changes no setting. */
   reread(options: StartupOptions): void {
     this.current = new StartupPlan(this.node, options).decide();
   }
@@ -109,30 +133,31 @@ export class StartupSettings {
   /**
    * Records what ACL SAVE or CONFIG REWRITE has written, so that its removal is an edit. Call
    * `reread` first, because a flag or a variable may hide a value that was written.
-   * @param isWritten - Selects settings by name. Others may have edits that are not applied yet.
-   * @throws CommandError if the node does not accept writes.
+   * @param names - The settings that were written. Others may have edits that are not applied yet.
+   * @param file - The users, if they were written.
+   * @throws CommandError from `notRecorded`.
    */
-  async noteWritten(
-    isWritten: (name: string) => boolean,
-    file: UserFile | undefined,
-  ): Promise<void> {
+  async noteWritten(names: ReadonlySet<string>, file: UserFile | undefined): Promise<void> {
     const { history } = this.users;
     const rowsOf = (set: OptionSet): RowChange[] => {
       const { options = [], idle = [] } = history.record(set) ?? {};
-      const kept = [...options].filter(([name]) => !isWritten(name));
-      const written = this.current.filter((one) => one.set === set && isWritten(one.name));
+      const written = this.current.filter((one) => one.set === set && names.has(one.name));
+      const kept = [...options].filter(([name]) => !names.has(name));
       return history.recording(set, {
         options: new Map([...kept, ...optionsOf(written)]),
-        idle: new Set([...idle].filter((name) => !isWritten(name))),
+        idle: new Set([...idle].filter((name) => !names.has(name))),
       });
     };
-    await this.update(() => {
-      const lines = file && { options: lineOptions(this.users, file.text), ...recordOf(file) };
-      const rows = [
-        ...rowsOf("parameters"),
-        ...(isWritten(passwordSetting) ? rowsOf("password") : []),
-      ];
-      return { rows: lines ? [...rows, ...history.recording("users", lines)] : rows };
+    const lines = file && { options: lineOptions(this.users, file.text), ...recordOf(file) };
+    const plan = (): Update => ({
+      rows: [
+        ...(this.node.parameters.some(({ name }) => names.has(name)) ? rowsOf("parameters") : []),
+        ...(names.has(passwordSetting) ? rowsOf("password") : []),
+        ...(lines ? history.recording("users", lines) : []),
+      ],
+    });
+    await this.update(plan).catch((error) => {
+      throw notRecorded(error);
     });
   }
 
