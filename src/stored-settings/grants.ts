@@ -4,10 +4,10 @@
  * the grants that a change takes away. `SettingHistory` remembers them.
  * @module
  */
-import { isAuditRule } from "../state/acl/audit-rules.ts";
-import type { NamePattern } from "../state/acl/patterns.ts";
-import type { Selector } from "../state/acl/selector.ts";
+import { permitsMore } from "../state/acl/compare.ts";
 import { defaultName, User } from "../state/acl/user.ts";
+
+export { permitsMore };
 
 export type Grant = readonly [setting: string, value: string];
 
@@ -39,32 +39,6 @@ export function permissionGrant(user: User): Grant {
   const bare = withCredentials(user, []);
   bare.change("off");
   return [userSetting(user.name), String(bare)];
-}
-
-const covers = (wide: NamePattern, { text }: NamePattern): boolean =>
-  wide.text === text || wide.covers(text.split(/[*?[\\]/)[0]);
-
-function isWithin(one: Selector, other: Selector): boolean {
-  const hasFirst = ([id, words]: [number, readonly string[]]): boolean =>
-    other.commands[id] === 1 || words.every((word) => other.firstArguments.get(id)?.includes(word));
-  const hasKeys = one.keys.every((pattern) =>
-    other.keys.some((wide) => (pattern.allows & ~wide.allows) === 0 && covers(wide, pattern)),
-  );
-  const hasChannels = one.channels.every((own) => other.channels.some((wide) => covers(wide, own)));
-  return (
-    one.commands.every((isAllowed, id) => isAllowed <= other.commands[id]) &&
-    [...one.firstArguments].every(hasFirst) &&
-    (other.allKeys || (!one.allKeys && hasKeys)) &&
-    (other.allChannels || (!one.allChannels && hasChannels)) &&
-    (other.databases === null || one.databases?.isSubsetOf(other.databases) === true)
-  );
-}
-
-/** False only if `other` certainly has every permission of `user`. An audit rule has none. */
-export function permitsMore(user: User, other: User): boolean {
-  const theirs = [other.root, ...other.selectors];
-  const isCovered = (one: Selector) => theirs.some((wide) => isWithin(one, wide));
-  return !isAuditRule(user) && ![user.root, ...user.selectors].every(isCovered);
 }
 
 function riskOf(name: string, value: string): number {

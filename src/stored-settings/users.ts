@@ -55,7 +55,7 @@ function isResetByFile(before: User, after: User): boolean {
   if (before.toString() === after.toString()) return false;
   if (!after.enabled && !after.nopass && after.passwords.length === 0) return true;
   if (before.name === defaultName || before.passwords.length === 0) return false;
-  return !before.passwords.some((digest) => after.passwords.includes(digest));
+  return !before.passwords.some((digest) => after.digests.has(digest));
 }
 
 /** A user's state before and after a change. Null if the user does not exist. */
@@ -259,7 +259,7 @@ export class UserDirectory {
     const user = this.enabled(name);
     if (user === null) return null;
     let fits = user.nopass;
-    for (const known of user.passwords) if (isEqual(known, digest)) fits = true;
+    for (const known of user.digests) if (isEqual(known, digest)) fits = true;
     return fits ? user : null;
   }
 
@@ -271,7 +271,7 @@ export class UserDirectory {
   resume({ name, passwords }: Login): User | null {
     const user = this.enabled(name);
     if (user === null) return null;
-    const fits = passwords.length > 0 && passwords.every((one) => user.passwords.includes(one));
+    const fits = passwords.length > 0 && passwords.every((one) => user.digests.has(one));
     return user.nopass || fits ? user : null;
   }
 

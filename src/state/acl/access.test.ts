@@ -83,7 +83,7 @@ function userOf(keys: readonly string[]): User {
   user.change("+@all");
   for (const key of keys) {
     const pattern = key.replace(/[*?[\]\\^-]/g, "\\$&");
-    user.root.keys = [...user.root.keys, new KeyPattern(pattern, reads | writes)];
+    user.root.keys.push(new KeyPattern(pattern, reads | writes));
   }
   return user;
 }

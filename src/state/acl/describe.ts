@@ -19,7 +19,7 @@ export function describeSelector(selector: Selector): SelectorText {
   return {
     keys: allKeys ? "~*" : keys.map(({ rule }) => rule).join(" "),
     channels: allChannels ? "&*" : channels.map(({ text }) => `&${text}`).join(" "),
-    commands: [future ? "+@all" : "-@all", ...commandRules].join(" "),
+    commands: [future ? "+@all" : "-@all", ...commandRules.all].join(" "),
     databases: databaseRules(selector).join(""),
   };
 }
@@ -48,7 +48,7 @@ export function redactedRules(selector: Selector): string {
   const keyRules = [...byAccess].flatMap(([prefix, some]) =>
     some.some(({ text }) => text === "*") ? `${prefix}*` : counted(prefix, some.length),
   );
-  const commands = commandRules.map((rule) =>
+  const commands = commandRules.all.map((rule) =>
     rule.includes("|") && findListed(rule.slice(1)) === undefined
       ? `${rule.slice(0, rule.indexOf("|"))}|<argument>`
       : rule,

@@ -8,7 +8,7 @@
  * @module
  */
 import { reads, readsAndWrites, writes } from "./access.ts";
-import { findListed, idsIn, listedCommands } from "./catalog.ts";
+import { findListed, idsIn } from "./catalog.ts";
 import { isMissing } from "./missing.ts";
 import { KeyPattern, NamePattern } from "./patterns.ts";
 import type { Selector } from "./selector.ts";
@@ -24,14 +24,17 @@ const afterAll = (kind: string, items: string): string =>
 
 const databaseMax = 2 ** 31 - 1;
 
+const noKeys = () => ({ keys: [], keyPlaces: new Map() });
+const noChannels = () => ({ channels: [], channelTexts: new Set<string>() });
+
 /** The keywords, and the fields of the selector that each one replaces. */
-const keywords = new Map<string, Partial<Selector>>([
-  ["~*", { allKeys: true, keys: [] }],
-  ["resetkeys", { allKeys: false, keys: [] }],
-  ["&*", { allChannels: true, channels: [] }],
-  ["resetchannels", { allChannels: false, channels: [] }],
-  ["alldbs", { databases: null }],
-  ["resetdbs", { databases: new Set() }],
+const keywords = new Map<string, () => Partial<Selector>>([
+  ["~*", () => ({ allKeys: true, ...noKeys() })],
+  ["resetkeys", () => ({ allKeys: false, ...noKeys() })],
+  ["&*", () => ({ allChannels: true, ...noChannels() })],
+  ["resetchannels", () => ({ allChannels: false, ...noChannels() })],
+  ["alldbs", () => ({ databases: null })],
+  ["resetdbs", () => ({ databases: new Set() })],
 ]);
 
 const synonyms = new Map([
@@ -57,7 +60,7 @@ export const isBlank = (text: string): boolean => /[\0\t-\r ]/.test(text);
 export function changeSelector(selector: Selector, rule: string): string | null {
   const lower = rule.toLowerCase();
   const word = synonyms.get(lower) ?? lower;
-  const settings = keywords.get(word);
+  const settings = keywords.get(word)?.();
   if (settings !== undefined) {
     Object.assign(selector, settings);
     return null;
@@ -75,19 +78,20 @@ function addKeyPattern(selector: Selector, rule: string): string | null {
   const access = tilde < 0 ? undefined : keyAccess.get(rule.slice(0, tilde).toLowerCase());
   if (access === undefined || isBlank(rule)) return syntaxError;
   const text = rule.slice(tilde + 1);
-  const { keys } = selector;
-  const place = keys.findIndex((other) => other.text === text);
-  const pattern = new KeyPattern(text, place < 0 ? access : access | keys[place].allows);
+  const { keys, keyPlaces } = selector;
+  const place = keyPlaces.get(text) ?? keys.length;
+  const pattern = new KeyPattern(text, access | (keys[place]?.allows ?? 0));
   if (pattern.rule === "~*") return changeSelector(selector, pattern.rule);
-  selector.keys = place < 0 ? [...keys, pattern] : keys.with(place, pattern);
+  keys[place] = pattern;
+  keyPlaces.set(text, place);
   return null;
 }
 
 function addChannelPattern(selector: Selector, text: string): string | null {
   if (selector.allChannels) return afterAll("channels", "channels");
   if (isBlank(text)) return syntaxError;
-  if (selector.channels.every((other) => other.text !== text))
-    selector.channels = [...selector.channels, new NamePattern(text)];
+  if (!selector.channelTexts.has(text)) selector.channels.push(new NamePattern(text));
+  selector.channelTexts.add(text);
   return null;
 }
 
@@ -101,7 +105,6 @@ function setDatabases(selector: Selector, words: readonly string[]): string | nu
 
 /** The commands that a name covers: a category after `@`, or a command with its subcommands. */
 function idsOf(name: string): readonly number[] | undefined {
-  if (name === "@all") return listedCommands.map(({ id }) => id);
   if (name.startsWith("@")) return idsIn(name.slice(1));
   const command = findListed(name);
   return command && [command.id, ...command.subcommands];
@@ -111,6 +114,13 @@ function idsOf(name: string): readonly number[] | undefined {
 function changeCommands(selector: Selector, rule: string): string | null {
   const isAllowed = rule.startsWith("+");
   const name = rule.slice(1);
+  if (name === "@all") {
+    selector.commands.fill(isAllowed ? 1 : 0);
+    selector.firstArguments.clear();
+    selector.commandRules.clear();
+    selector.future = isAllowed;
+    return null;
+  }
   const ids = idsOf(name);
   if (ids === undefined) {
     if (isMissing(name)) return null;
@@ -120,10 +130,7 @@ function changeCommands(selector: Selector, rule: string): string | null {
     selector.commands[id] = isAllowed ? 1 : 0;
     selector.firstArguments.delete(id);
   }
-  if (name === "@all") {
-    selector.future = isAllowed;
-    selector.commandRules = [];
-  } else record(selector, rule);
+  selector.commandRules.add(rule);
   return null;
 }
 
@@ -139,14 +146,7 @@ function allowFirstArgument(selector: Selector, name: string): string | null {
   if (command.subcommands.length > 0) return unknownName;
   const { commands, firstArguments } = selector;
   if (commands[command.id] === 0)
-    firstArguments.set(command.id, [...new Set(firstArguments.get(command.id)).add(argument)]);
-  record(selector, `+${name}`);
+    firstArguments.getOrInsertComputed(command.id, () => new Set()).add(argument);
+  selector.commandRules.add(`+${name}`);
   return null;
-}
-
-/** Appends a rule, and drops the earlier ones for its name, its subcommands and its arguments. */
-function record(selector: Selector, rule: string): void {
-  const scope = `${rule.slice(1)}|`;
-  const kept = selector.commandRules.filter((old) => !`${old}|`.startsWith(scope, 1));
-  selector.commandRules = [...kept, rule];
 }

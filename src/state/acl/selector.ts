@@ -9,6 +9,7 @@ import { longNameBytesMax } from "../../base/long-names.ts";
 import type { Args } from "../commands/args.ts";
 import { type CommandAccess, needOf } from "./access.ts";
 import { listedCommands } from "./catalog.ts";
+import { CommandRules } from "./command-rules.ts";
 import { deniedDatabase } from "./databases.ts";
 import type { KeyPattern, NamePattern } from "./patterns.ts";
 
@@ -32,15 +33,15 @@ export class Selector {
   /** True if commands added by later versions are also allowed. */
   future = false;
   /** For denied commands: the first arguments with which they are allowed, as in `+select|0`. */
-  readonly firstArguments = new Map<number, readonly string[]>();
-  /**
-   * The command rules since the last `+@all` or `-@all`, excluding those superseded by later rules.
-   */
-  commandRules: readonly string[] = [];
+  readonly firstArguments = new Map<number, Set<string>>();
+  readonly commandRules = new CommandRules();
   allKeys = false;
-  keys: readonly KeyPattern[] = [];
+  readonly keys: KeyPattern[] = [];
+  /** The position in `keys` of each pattern's text. */
+  readonly keyPlaces = new Map<string, number>();
   allChannels = false;
-  channels: readonly NamePattern[] = [];
+  readonly channels: NamePattern[] = [];
+  readonly channelTexts = new Set<string>();
   /** In ascending order, or null if all databases are allowed. */
   databases: ReadonlySet<number> | null = null;
 
@@ -69,7 +70,7 @@ export class Selector {
   private allowsFirst(id: number, args: Args): boolean {
     const allowed = this.firstArguments.get(id);
     if (allowed === undefined || args.count === 0) return false;
-    return allowed.some((word) => args.is(0, word.toLowerCase()));
+    return allowed.values().some((word) => args.is(0, word.toLowerCase()));
   }
 
   /** Position of the first key that is not allowed, or -1 if there is none. */
@@ -124,9 +125,7 @@ export class Selector {
   allowsChannel(name: Buffer, isPattern: boolean): boolean {
     if (this.allChannels) return true;
     if (isPattern && name.length > longNameBytesMax) return false;
-    const text = isPattern ? name.toString("latin1") : "";
-    return this.channels.some((pattern) =>
-      isPattern ? pattern.text === text : pattern.matches(name, 0, name.length),
-    );
+    if (isPattern) return this.channelTexts.has(name.toString("latin1"));
+    return this.channels.some((pattern) => pattern.matches(name, 0, name.length));
   }
 }

@@ -145,7 +145,7 @@ test("user: the stored text and the refusals are frozen", () => {
       user.change(oneOf(starts) + text("aA0*|) ", below(3))),
       user.toString(),
       user.unrestricted,
-      [...user.root.firstArguments.values()],
+      [...user.root.firstArguments.values()].map((words) => [...words]),
     ]);
   });
   expect(digest).toBe("11023177d6ee56c4");

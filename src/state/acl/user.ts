@@ -20,13 +20,13 @@ const noPassword = "The password you are trying to remove from the user does not
 const payloadFlags = ["sanitize-payload", "skip-sanitize-payload"];
 
 /** The rules without an operand, and the fields of the user that each one replaces. */
-const keywords = new Map<string, Partial<User>>([
-  ["on", { enabled: true }],
-  ["off", { enabled: false }],
-  ["nopass", { nopass: true, passwords: [] }],
-  ["resetpass", { nopass: false, passwords: [] }],
-  ["clearselectors", { selectors: [] }],
-  ...payloadFlags.map((payloadFlag) => [payloadFlag, { payloadFlag }] as const),
+const keywords = new Map<string, () => Partial<User>>([
+  ["on", () => ({ enabled: true })],
+  ["off", () => ({ enabled: false })],
+  ["nopass", () => ({ nopass: true, digests: new Set() })],
+  ["resetpass", () => ({ nopass: false, digests: new Set() })],
+  ["clearselectors", () => ({ selectors: [] })],
+  ...payloadFlags.map((payloadFlag) => [payloadFlag, () => ({ payloadFlag })] as const),
 ]);
 
 /** SHA-256 (FIPS 180-4). */
@@ -46,10 +46,10 @@ export class User {
   /** True if any password is accepted. */
   nopass = false;
   /** SHA-256 of the passwords, as lower-case hexadecimal text. */
-  passwords: readonly string[] = [];
+  readonly digests = new Set<string>();
   payloadFlag = payloadFlags[0];
   readonly root: Selector;
-  selectors: readonly Selector[] = [];
+  readonly selectors: Selector[] = [];
   private readonly options: UserOptions;
   /** The cached value of `unrestricted`. Reset to null after a change. */
   private known: boolean | null = null;
@@ -81,6 +81,11 @@ export class User {
     return isValid ? user : null;
   }
 
+  /** A copy of `digests`, in the order in which they were added. */
+  get passwords(): readonly string[] {
+    return [...this.digests];
+  }
+
   copy(options: UserOptions): User {
     return User.parse(this.name, this.toString(), options) as User;
   }
@@ -92,7 +97,7 @@ export class User {
   change(rule: string): string | null {
     this.known = null;
     const word = rule.toLowerCase();
-    const settings = word === "reset" ? new User(this.name, this.options) : keywords.get(word);
+    const settings = word === "reset" ? new User(this.name, this.options) : keywords.get(word)?.();
     if (settings !== undefined) {
       Object.assign(this, settings);
       return null;
@@ -105,15 +110,13 @@ export class User {
 
   private addPassword(digest: string): string | null {
     if (!/^[0-9a-f]{64}$/.test(digest)) return badHash;
-    this.passwords = [...new Set(this.passwords).add(digest)];
+    this.digests.add(digest);
     this.nopass = false;
     return null;
   }
 
   private removePassword(digest: string): string | null {
-    if (!this.passwords.includes(digest)) return noPassword;
-    this.passwords = this.passwords.filter((other) => other !== digest);
-    return null;
+    return this.digests.delete(digest) ? null : noPassword;
   }
 
   /** @param rules - The text between the parentheses. */
@@ -124,7 +127,7 @@ export class User {
       const refusal = rule.endsWith(")") ? syntaxError : changeSelector(selector, rule);
       if (refusal !== null) return refusal;
     }
-    this.selectors = [...this.selectors, selector];
+    this.selectors.push(selector);
     return null;
   }
 

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { permitsMore } from "../../state/acl/compare.ts";
 import { parseFile } from "../../state/acl/file.ts";
 import { User } from "../../state/acl/user.ts";
 import {
@@ -12,7 +13,6 @@ import {
   grantsBeyond,
   loginGrant,
   permissionGrant,
-  permitsMore,
   userSetting,
   withCredentials,
 } from "../grants.ts";
@@ -34,7 +34,7 @@ export function lineOptions({ history, host }: UserDirectory, text: string): Map
 
 /** With `nopass`, every password works already, so none can come back. */
 export function isWithheld(users: UserDirectory, stored: User, credential: string): boolean {
-  if (stored.nopass || stored.passwords.includes(credential)) return false;
+  if (stored.nopass || stored.digests.has(credential)) return false;
   return users.history.isRevoked(loginGrant(stored.name, credential));
 }
 
@@ -72,15 +72,15 @@ function credentialsAfter(
   stored: User,
   { wasListed, addsNone }: LineEdit,
 ) {
-  const listed = credentialsOf(line);
-  const present = credentialsOf(stored);
-  const added = listed.filter((one) => stored.nopass || !(present.includes(one) || wasListed(one)));
-  const given = added.filter((one) => !addsNone && !isWithheld(users, stored, one));
-  if (given.length > 0 || stored.nopass)
-    return listed.filter((one) => given.includes(one) || present.includes(one));
-  const kept = present.filter((one) => listed.includes(one) || !wasListed(one));
+  const listed = new Set(credentialsOf(line));
+  const present = new Set(credentialsOf(stored));
+  const added = [...listed].filter((one) => stored.nopass || !(present.has(one) || wasListed(one)));
+  const given = new Set(added.filter((one) => !addsNone && !isWithheld(users, stored, one)));
+  if (given.size > 0 || stored.nopass)
+    return [...listed].filter((one) => given.has(one) || present.has(one));
+  const kept = [...present].filter((one) => listed.has(one) || !wasListed(one));
   // A password that is withheld does not replace the last one, which would lock all clients out.
-  return kept.length === 0 && added.length > 0 ? present : kept;
+  return kept.length === 0 && added.length > 0 ? [...present] : kept;
 }
 
 /**

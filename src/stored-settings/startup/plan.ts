@@ -146,11 +146,15 @@ export class StartupPlan {
     const line = User.parse(name, offer.wanted()) as User;
     const closes = name === defaultName && line.passwords.length > 0;
     const base = closes && this.baseOfDefault("users") === nothing ? nothing : ofFile;
-    const former = typeof base === "string" ? null : (base.options.get(offer.name) ?? "");
     const stored = storedUser(users, name);
+    const digestOf = (text: string): string => users.history.digestOf(text);
     // A restored user's passwords count as the former line, so that the new line replaces them.
-    const wasListed = (one: string): boolean =>
-      former?.includes(users.history.digestOf(one)) ?? credentialsOf(stored).includes(one);
+    const former = new Set(
+      typeof base === "string"
+        ? credentialsOf(stored).map(digestOf)
+        : base.options.get(offer.name)?.split(" "),
+    );
+    const wasListed = (one: string): boolean => former.has(digestOf(one));
     const edit = { wasListed, addsNone: hasPassword && name === defaultName };
     return this.judged("users", offer, base, () =>
       String(afterEdit(users, line, stored, edit) ?? ""),

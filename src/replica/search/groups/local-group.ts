@@ -178,7 +178,7 @@ function accepts(here: User, asking: Credentials): boolean {
   if (here.nopass || usesCertificate) return true;
   // The client could otherwise guess passwords without a single failed login.
   if (nopass) return false;
-  const isValid = (digest: string): boolean => here.passwords.includes(digest);
+  const isValid = (digest: string): boolean => here.digests.has(digest);
   const used = passwordDigest ?? "";
   if (isValid(used) || passwords.includes(used)) return isValid(used);
   return passwords.some(isValid) || passwords.length + here.passwords.length === 0;
