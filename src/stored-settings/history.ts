@@ -152,7 +152,9 @@ export class SettingHistory {
       const ended = before.flatMap((one) => grantsBeyond(one, after));
       // A file that has disabled the user must not be able to undo its deletion.
       if (after === null && !isEdit) ended.push(loginGrant(name, enabledState));
-      const isLasting = name === defaultName || usersWithLines.has(userSetting(name));
+      // An edit that leaves the user in place comes from a line, which may not be recorded yet.
+      const hasLine = usersWithLines.has(userSetting(name)) || (isEdit && after !== null);
+      const isLasting = name === defaultName || hasLine;
       for (const grant of ended) {
         if (isLasting) rows.push([this.rowOf(grant), author]);
         else numbered.push(grant);

@@ -56,7 +56,7 @@ export function describeIgnored(options: readonly IgnoredOption[]): { what: stri
 /** @returns null if nothing is unlisted. */
 export function describeUnlisted({ hasPassword, limits, users }: Unlisted): string | null {
   const items = [...limits].map(([name, value]) => `${name} ${value}`);
-  if (hasPassword) items.push("the password of the default user");
+  if (hasPassword) items.push("a required password for the default user");
   if (users.length > 0) items.push(`${users.length} ACL user(s), whom the audit log names`);
   if (items.length === 0) return null;
   return (

@@ -114,8 +114,8 @@ export class StartupSettings {
       ({ name, after, wanted }) => !handled.has(name) && isRiskier(name, after, wanted()),
     );
     const withoutLine = users.all.filter(({ name }) => !handled.has(userSetting(name)));
-    const hasPassword = ({ name, enabled, passwords }: User): boolean =>
-      name === defaultName && enabled && passwords.length > 0;
+    const hasPassword = ({ name, enabled, nopass }: User): boolean =>
+      name === defaultName && enabled && !nopass;
     return {
       hasPassword: !handled.has(passwordSetting) && withoutLine.some(hasPassword),
       limits: new Map(limits.map(({ name, after }) => [name, after])),
@@ -167,8 +167,7 @@ export class StartupSettings {
     if (!this.node.isJoining || password === undefined) return false;
     const { users } = this;
     return (
-      !users.default.passwords.includes(password) &&
-      !users.history.isRevoked([passwordSetting, password])
+      !users.default.digests.has(password) && !users.history.isRevoked([passwordSetting, password])
     );
   }
 
