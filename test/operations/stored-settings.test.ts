@@ -1,5 +1,5 @@
-// Goal: `serve` and the library keep the latest change of a setting, and say which options they
-// overrule.
+// Goal: `serve` and the library apply edits, keep what commands have changed, and say which
+// options have no effect.
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
@@ -32,6 +32,7 @@ test("stored settings: health names an overruled option until the file is rewrit
   expect(String(await client.call("CONFIG", "GET", policy))).toContain("volatile-lfu");
   expect(String(await client.call("CONFIG", "GET", "lfu-decay-time"))).toContain("150");
   expect(await overruled()).toBe(`${policy}, hash-max-listpack-entries`);
+  expect((await server.run("health")).output).toContain(`CONFIG SET ${policy} allkeys-lru; `);
   await client.call("CONFIG", "REWRITE");
   expect(readFileSync(config, "utf8")).toBe(
     `${policy} volatile-lfu\nhash-max-listpack-entries 8\n`,
@@ -41,7 +42,10 @@ test("stored settings: health names an overruled option until the file is rewrit
 
   // The library has its own previous start, so its lack of options removes none.
   const { dataDir, stateDir, spec: kek } = server;
+  const warnings = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   await using db = await open({ dataDir, stateDir, kek });
+  expect(warnings.mock.calls.join()).toContain(`lacks them: ${policy} volatile-lfu.`);
+  warnings.mockRestore();
   expect([...(await db.execute("CONFIG", "GET", policy)).values()]).toEqual(["volatile-lfu"]);
 });
 
@@ -75,4 +79,21 @@ test("stored settings: the options of the library follow the same rule", async (
   await using db = await open({ ...copy, maxmemory: 1 << 30, preferSettings: "startup" });
   expect(await db.execute("SET", "k", "v")).toBe("OK");
   warnings.mockRestore();
+});
+
+test("stored settings: the library can take back its own edits, and remove a limit", async () => {
+  const folder = temporaryFolder();
+  writeKek(join(folder, "kek"));
+  const common = { kek: `file:${folder}/kek`, stateDir: `${folder}/s`, dataDir: `${folder}/d` };
+  for (const [password, maxmemory] of [
+    ["a", 1 << 30],
+    ["b", 2 ** 31],
+    ["a", 1 << 30],
+    ["a", 0],
+  ] as const) {
+    await using db = await open({ ...common, ...(maxmemory > 0 && { maxmemory }) });
+    const client = await Client.open(await db.listen({ port: 0, password }));
+    expect(String(await client.call("AUTH", password))).toBe("OK");
+    expect(String(await client.call("CONFIG", "GET", "maxmemory"))).toBe(`maxmemory,${maxmemory}`);
+  }
 });

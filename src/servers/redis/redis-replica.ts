@@ -108,7 +108,7 @@ export class RedisReplicaConnection implements RedisReplicaSink {
   /** Other connections outlive their password, as in Redis, but this one receives all data. */
   private get hasPassword(): boolean {
     const { user, passwordDigest, usesCertificate } = this.client.session;
-    return usesCertificate || user.nopass || user.digests.has(passwordDigest);
+    return usesCertificate || user.nopass || user.digests.has(passwordDigest ?? "");
   }
 
   acknowledge(offset: number): void {

@@ -388,3 +388,27 @@ test("startup options: unstored edits apply to their node, but lock its users", 
   await pause(1000);
   expect([accepted(node, "a", "b", "leaver x"), users.isStored]).toEqual(["b", true]);
 });
+
+test("upgrade: what rc.5 has replaced stays revoked, and what it has saved is known", async () => {
+  const short = (text: string): string => digestOf(text).slice(0, 24);
+  await start({ password: "b", users: [] });
+  await users.set("saved", ["on", ">x"]);
+  const known = [["user saved", short(String(users.get("saved")))]];
+  await writeOld({
+    [`replaced value ${short(`requirepass\n${digestOf("a")}`)}`]: "1",
+    [`replaced value ${short("password of leaver\non")}`]: "1",
+    [`replaced value ${short("maxmemory\n7")}`]: "2",
+    [`start with users ${users.history.nodeId}`]: JSON.stringify({ period: 3, options: [], known }),
+  });
+  await start({ password: "a", users: ["leaver on >x"], parameters: { maxmemory: "7" } });
+  expect(started.ignored.map(({ isWithheld }) => isWithheld)).toEqual([true, true, true]);
+  expect(accepted(node, "a", "b", "leaver x", "saved x")).toBe("b");
+  expect(parameterOf(node, "maxmemory")).toBe("0");
+});
+
+test("revocations: no row that records them is mistaken for a user", async () => {
+  await start({ password: "a", users: [] });
+  await users.set("temporary", ["on", ">x"]);
+  await users.delete(["temporary"]);
+  expect([...users.storedRules.keys()]).toEqual(["default"]);
+});

@@ -37,7 +37,7 @@ export interface Deployment {
   readonly value: string;
 }
 
-export interface Start {
+interface Start {
   readonly after: Deployment;
   /** What the start has logged. */
   readonly log: string;

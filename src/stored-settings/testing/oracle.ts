@@ -35,7 +35,7 @@ interface Effect {
   readonly after: string;
 }
 
-export interface Start extends Effect {
+interface Start extends Effect {
   readonly node: number;
   readonly file: string;
   readonly isJoining: boolean;
