@@ -141,7 +141,7 @@ test("chart: the password follows an edit and a rollback, and a restore asks", a
     await until(() => node.output.includes("is ready") || !node.alive);
     if (!node.alive) return String(/RESTORE_\w+/.exec(node.output) ?? node.output);
     const client = await Client.open({ port });
-    const words = ["one", "two"];
+    const words = ["one", "two", "new"];
     const replies = await Promise.all(words.map((word) => client.call("AUTH", word).catch(String)));
     await node.stop();
     return words.filter((_, n) => String(replies[n]) === "OK").join();
@@ -151,8 +151,8 @@ test("chart: the password follows an edit and a rollback, and a restore asks", a
   rmSync(data, { recursive: true });
   const restore = await runProgram(["backup", "restore", "--data-dir", data], await podWith("two"));
   expect(restore.status, restore.output).toBe(0);
-  expect(await deploy("two")).toBe("RESTORE_SETTINGS_DIFFER");
-  expect(await deploy("two", ",preferSettings=startup")).toBe("two");
+  expect(await deploy("new")).toBe("RESTORE_SETTINGS_DIFFER");
+  expect(await deploy("new", ",preferSettings=startup")).toBe("new");
 });
 
 test("chart: a KEK is replaced through a second Secret, and a certificate renews", async () => {

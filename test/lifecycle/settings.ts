@@ -32,7 +32,9 @@ const latestValues = (cluster: Cluster) => valuesAfter(cluster, cluster.password
 
 /** The lines for a configuration file. Writes the ACL file that they name. */
 export function outdatedSettings(cluster: Cluster, { passwordChanges = 0 }: Node): object {
-  const { password, guest, parameters } = valuesAfter(cluster, cluster.changesInFiles);
+  const { password, guest } = valuesAfter(cluster, cluster.changesInFiles);
+  // These values are no grants, so a late edit of them would apply.
+  const { parameters } = valuesAfter(cluster, 0);
   const aclfile = cluster.site.path("etc", `users-${cluster.changesInFiles}.acl`);
   const digest = createHash("sha256").update(password).digest("hex");
   const lines = ["app", guest].map((user) => `user ${user} on #${digest} ${permissions.join(" ")}`);

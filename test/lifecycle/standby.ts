@@ -106,7 +106,7 @@ export class Standby {
     if (this.node === null || cluster.groups.length > 1) return;
     await operator.writer.stop();
     const at = await this.promote(operator);
-    const differ = /RESTORE_SETTINGS_DIFFER.*requirepass/;
+    const differ = /RESTORE_SETTINGS_DIFFER.*hash-max-listpack-entries/;
     await operator.requireRefusal(`serve --data-dir ${at.dataDir}`, at, differ, true);
     at.settings = preferStored;
     await cluster.start([at]);

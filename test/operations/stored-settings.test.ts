@@ -13,10 +13,10 @@ test("stored settings: health names an overruled option until the file is rewrit
   const config = join(temporaryFolder(), "redis.conf");
   writeFileSync(config, `${policy} allkeys-lru\nhash-max-listpack-entries 9\n`, { mode: 0o600 });
   const server = await new Server({ flags: ["--config", config] }).start();
-  const overruled = async () =>
-    /startup options \((.*?)\) are .*\[overruled-option]/.exec(
-      (await server.run("health")).output,
-    )?.[1];
+  const overruled = async () => {
+    const line = /.*\[overruled-option]/.exec((await server.run("health")).output)?.[0];
+    return line?.match(/\([^)]*\) are \w+/g)?.join("; ");
+  };
   expect(await overruled()).toBe(undefined);
   const first = await server.client();
   await first.call("MULTI");
@@ -31,7 +31,9 @@ test("stored settings: health names an overruled option until the file is rewrit
   const client = await server.client();
   expect(String(await client.call("CONFIG", "GET", policy))).toContain("volatile-lfu");
   expect(String(await client.call("CONFIG", "GET", "lfu-decay-time"))).toContain("150");
-  expect(await overruled()).toBe(`${policy}, hash-max-listpack-entries`);
+  expect(await overruled()).toBe(
+    `(${policy}) are withheld; (hash-max-listpack-entries) are overruled`,
+  );
   expect((await server.run("health")).output).toContain(`CONFIG SET ${policy} allkeys-lru; `);
   await client.call("CONFIG", "REWRITE");
   expect(readFileSync(config, "utf8")).toBe(

@@ -115,7 +115,7 @@ function lineNumbers(text: string): Map<string | undefined, number> {
 /** In a group, the leader runs ACL LOAD. The command cannot read `user` lines. */
 function commandFor({ isMember }: StartingNode, { setting }: UserFile): string {
   if (setting === "user") return "ACL SETUSER NAME reset RULES";
-  return isMember ? "ACL LOAD, which reads the leader's file" : "ACL LOAD";
+  return `ACL LOAD, which applies all lines of the ${isMember ? "leader's " : ""}file`;
 }
 
 /** One offer for each line. Beside `requirepass`, that of "default" needs no password. */

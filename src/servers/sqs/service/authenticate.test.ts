@@ -11,7 +11,7 @@ function callerOf(fields: object, headers: object = {}) {
     isOpen: true,
     isLocked: false,
     default: { name: "default" },
-    accessKey: (id: string): object | null => ({ id, user: "ann", secret: "" }),
+    accessKeys: { get: (id: string): object | null => ({ id, user: "ann", secret: "" }) },
     get: (): object | undefined => owner,
   };
   const request = { method: "POST", url: "/", isOpen: true, headers, ...fields } as SqsRequest;
@@ -25,7 +25,7 @@ function callerOf(fields: object, headers: object = {}) {
 
 test.for(
   Object.entries({
-    "its key is deleted": { accessKey: () => null },
+    "its key is deleted": { accessKeys: { get: () => null } },
     "its user is deleted": { get: () => undefined },
     "its user is disabled": { get: () => ({ enabled: false }) },
     "the users are locked": { isLocked: true },
