@@ -58,6 +58,8 @@ const featureLevels = {
   "bloom-filters": 5,
   /** A script's scan, and a listing of a stream's groups, limit the names that they copy. */
   "bounded-names": 5,
+  /** The record of a base backup lists the users and the other stored settings. */
+  "settings-in-bases": 6,
 } as const;
 
 export type Feature = keyof typeof featureLevels;
@@ -89,6 +91,7 @@ const summaries: Readonly<Record<Feature, string>> = {
   "evicted-keyspace": "eviction that is safe while a script calls SWAPDB",
   "bloom-filters": "Bloom filters",
   "bounded-names": "memory limits for long names",
+  "settings-in-bases": "restores that find later revocations quickly, and despite a gap",
 };
 
 /** Describes the changes that a database at this level lacks. */
@@ -125,7 +128,7 @@ export interface Build {
   readonly commandLevels: ReadonlyMap<string, number>;
 }
 
-const levelMax = 5;
+const levelMax = 6;
 
 const bloomCommands = "add card debug exists info insert loadchunk madd mexists reserve scandump";
 

@@ -48,6 +48,7 @@ type WithoutExample =
   | "repeated-last-epoch"
   | "evicted-keyspace"
   | "bounded-names"
+  | "settings-in-bases"
   | "undivided-slots";
 
 const table: Record<Exclude<Feature, WithoutExample>, Omit<Example, "feature">> = {

@@ -253,6 +253,7 @@ export class BaseAttempt {
       featureLevel: state.featureLevel,
       generation: node.keeper.document.generation,
       slotRows: state.slotRows,
+      settingRows: state.settingRows,
       others: plan.others(),
       erasures: plan.erasures(),
       manifest: state.manifest,

@@ -4,10 +4,11 @@
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
+import { hasFeature } from "../../base/feature-level.ts";
 import { emptyFolder } from "../../cluster/repair/snapshot/files.ts";
 import { removeFolder } from "../../cluster/repair/snapshot/send.ts";
 import { controlTables, keyringKey } from "../../control/records.ts";
-import type { Point } from "../../formats/backup/content.ts";
+import type { Point, RowList } from "../../formats/backup/content.ts";
 import { folders } from "../../replica/api/data-directory.ts";
 import { segmentPath } from "../../storage/store/segments/format/file-names.ts";
 import type { ManifestSegment } from "../../storage/store/segments/format/manifest.ts";
@@ -16,12 +17,14 @@ import type { BackupReplica } from "../backup-replica.ts";
 import type { Scope } from "./context.ts";
 import { wallTimeOf } from "./wall-time.ts";
 
-type SlotRows = readonly (readonly [string, string])[];
+/** Larger settings are left out, because many operations read the record of a base. */
+const settingBytesMax = 8 << 20;
 
 /** The state that the links preserve. */
 export interface LinkedState extends Point {
   readonly logDigest: Uint8Array;
-  readonly slotRows: SlotRows;
+  readonly slotRows: RowList;
+  readonly settingRows: RowList | null;
   readonly featureLevel: number;
   readonly manifest: Buffer;
   readonly segments: readonly ManifestSegment[];
@@ -33,7 +36,7 @@ export interface LinkedState extends Point {
  */
 function watchRows(replica: BackupReplica) {
   const { engine, machine, control } = replica;
-  const seen: { index: number; text: string; slotRows: SlotRows; featureLevel: number }[] = [];
+  const seen: { index: number; text: string; slotRows: RowList; featureLevel: number }[] = [];
   const note = (): void => {
     const values = { slotRows: [...engine.slots.rows], featureLevel: control.featureLevel };
     const text = JSON.stringify(values);
@@ -44,6 +47,23 @@ function watchRows(replica: BackupReplica) {
     at: (index: number) => seen.findLast((one) => one.index <= index) ?? seen[0],
     end: replica.afterEntry(note),
   };
+}
+
+/** The settings are too large to copy after each entry, so this undoes later changes instead. */
+function watchSettings({ databases: { users }, machine }: BackupReplica) {
+  const replaced: { afterIndex: number; name: string; text: string }[] = [];
+  const at = (index: number): RowList | null => {
+    const rows = new Map(users.all);
+    for (const { afterIndex, name, text } of replaced.toReversed())
+      if (afterIndex >= index) rows.set(name, text);
+    const list = [...rows].filter(([, text]) => text !== "");
+    const bytes = list.reduce((sum, [name, text]) => sum + name.length + text.length, 0);
+    return bytes > settingBytesMax ? null : list;
+  };
+  const end = users.beforeChange((name, text) => {
+    replaced.push({ afterIndex: machine.appliedIndex, name, text });
+  });
+  return { at, end };
 }
 
 /** True while old control records still contain wrapped copies of a retired key. */
@@ -73,6 +93,7 @@ export class Links {
     const { disk } = node;
     const beganMs = scope.timeMs;
     const rows = watchRows(replica);
+    const settings = watchSettings(replica);
     try {
       await scope.abortable(flusher.flush());
       // No writer epoch would reveal that the base backup contains the key.
@@ -95,12 +116,14 @@ export class Links {
         timeMs,
         logDigest,
         slotRows,
+        settingRows: hasFeature(featureLevel, "settings-in-bases") ? settings.at(index) : null,
         featureLevel,
         manifest,
         segments: state.segments,
       };
     } finally {
       rows.end();
+      settings.end();
     }
   }
 

@@ -6,7 +6,7 @@ import { isStrongroomError } from "../../base/errors.ts";
 import { loadPrimitives } from "../../platform/crypto/primitives.ts";
 import { checkZeroing } from "../../platform/testing/zeroing.ts";
 import { flipBit } from "../files/testing/bytes.ts";
-import type { Content, Progress } from "./content.ts";
+import type { Base, Content, Progress, RowList } from "./content.ts";
 import { zeroDataKeys } from "./content.ts";
 import { decodeEntries, entryLabelBytes, putEntryLabel } from "./entries.ts";
 import { backupKeyBinding, decodeKeyObject, encodeKeyObject } from "./key.ts";
@@ -56,6 +56,7 @@ const contents: readonly Content[] = [
     featureLevel: 1,
     generation: 2,
     slotRows: [["owned", "0-99"]],
+    settingRows: null,
     others: [{ group: 1, timeline: "0d".repeat(16) }],
     erasures: [filled(14, 5)],
     manifest: filled(15, 10),
@@ -215,3 +216,11 @@ test("backup format: no key of a record or a part stays in memory", () =>
     expect(nonceKeys).toEqual(filled(0, 64));
     openPart(tracked, { key, bytes: 3 }, object, "");
   }, key));
+
+test("backup: a base keeps its settings apart from its slot rows, even if there are none", () => {
+  const lists: RowList[] = [[], [["owned", "on"]], [["settings/", "\xff\0"]]];
+  for (const settingRows of lists) {
+    const base = { ...contents.at(-1), settingRows } as Base;
+    expect(opened(sealed(base))).toMatchObject({ slotRows: [["owned", "0-99"]], settingRows });
+  }
+});

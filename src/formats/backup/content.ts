@@ -138,6 +138,9 @@ export interface BasePlace extends Point {
   readonly writerEpoch: number;
 }
 
+/** Rows as name and value. */
+export type RowList = readonly (readonly [string, string])[];
+
 export interface Base extends Progress {
   readonly kind: "base";
   /** The bases that are kept, oldest first. The last one is this base. */
@@ -152,8 +155,10 @@ export interface Base extends Progress {
   readonly featureLevel: number;
   /** As in the keyring file: 0 for a single node. */
   readonly generation: number;
-  /** The group's slot rows at the index of this base, as name and value. */
-  readonly slotRows: readonly (readonly [string, string])[];
+  /** The group's slot rows at the index of this base. */
+  readonly slotRows: RowList;
+  /** Its users and other stored settings. Null below feature level 6, or if they are too large. */
+  readonly settingRows: RowList | null;
   /** The timelines that the other groups of the cluster were writing. */
   readonly others: readonly TimelineName[];
   /** The erasures that a restore must repeat. Each one is opaque to this format. */
@@ -168,6 +173,8 @@ export type Content = WriterEpoch | Entries | Base;
 const kinds = ["writer-epoch", "entries", "base"] as const;
 const originKinds = [null, "restore", "branch"] as const;
 const macBytes = 32;
+/** The name of the row that precedes the settings in a base, and the prefix of their names. */
+const settingsMark = "settings/";
 
 function writeList<T>(writer: ByteWriter, items: readonly T[], write: (item: T) => void): void {
   writer.u32(items.length);
@@ -267,6 +274,22 @@ function readAuthor(reader: ByteReader): Author {
   };
 }
 
+function writeRows(writer: ByteWriter, { slotRows, settingRows }: Base): void {
+  const settings: RowList = settingRows === null ? [] : [["", ""], ...settingRows];
+  const rows = [...slotRows, ...settings.map(([name, text]) => [settingsMark + name, text])];
+  writeList(writer, rows, ([name, text]) => writeString(writeString(writer, name), text));
+}
+
+function readRows(reader: ByteReader): Pick<Base, "slotRows" | "settingRows"> {
+  const rows = readList(reader, () => [readString(reader), readString(reader)] as const);
+  const at = rows.findIndex(([name]) => name === settingsMark);
+  if (at < 0) return { slotRows: rows, settingRows: null };
+  return {
+    slotRows: rows.slice(0, at),
+    settingRows: rows.slice(at + 1).map(([name, text]) => [name.slice(settingsMark.length), text]),
+  };
+}
+
 function writeBase(writer: ByteWriter, base: Base): void {
   writeList(writer, base.bases, (place) => {
     writePoint(writer, place).u32(place.record).u32(place.writerEpoch);
@@ -276,7 +299,7 @@ function writeBase(writer: ByteWriter, base: Base): void {
   writeString(writer, base.nodeId);
   writeString(writer, base.version);
   writer.u32(base.featureLevel).u32(base.generation);
-  writeList(writer, base.slotRows, ([name, text]) => writeString(writeString(writer, name), text));
+  writeRows(writer, base);
   writeList(writer, base.others, ({ group, timeline }) => {
     writeFixed(writer.u16(group), Buffer.from(timeline, "hex"), timelineBytes);
   });
@@ -303,7 +326,7 @@ function readBase(reader: ByteReader, progress: Progress): Base {
     version: readString(reader),
     featureLevel: reader.u32(),
     generation: reader.u32(),
-    slotRows: readList(reader, () => [readString(reader), readString(reader)] as const),
+    ...readRows(reader),
     others: readList(reader, () => {
       return { group: reader.u16(), timeline: reader.bytes(timelineBytes).toString("hex") };
     }),

@@ -18,6 +18,7 @@ import { folders, keyringGroup } from "../../replica/api/data-directory.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { parameterRows } from "../../stored-settings/parameters.ts";
+import type { LaterChanges } from "../../stored-settings/restored.ts";
 import { newNodeId } from "../data-keys.ts";
 import { KnownData } from "../known-database.ts";
 import { stateFolderOf } from "../state-directory.ts";
@@ -40,6 +41,8 @@ export interface RestoredGroup {
   readonly nodeId: string;
   /** Includes keys in slots that the group no longer owns. */
   readonly keys: number;
+  /** Absent for a promotion, whose state is the end of the backup. */
+  readonly laterChanges?: LaterChanges;
 }
 
 /** Checks the target before the backup is read. @throws RESTORE_TARGET_NOT_EMPTY. */
@@ -110,14 +113,20 @@ export async function restoreGroup(
     await checkRoom(replica, cut, request.isLastCopy === true);
     const step = `group ${cut.group}: creating new keys`;
     source.progress(step, 0);
-    await renew(replica, cut);
+    const laterChanges = await renew(replica, cut);
     // The new history id prevents a member from joining the group from which it was copied.
     const kind = request.cluster ? { historyId: newHistoryId(random) } : { generation: 0 };
     await keeper.write({ ...keeper.document, ...kind, replaces: undefined, groups: undefined });
     source.progress(step, 1);
     let keys = 0;
     for (let number = 0; number < databaseCount; number++) keys += directory.count(number);
-    return { group: cut.group, dataDir, nodeId: identity.id, keys };
+    return {
+      group: cut.group,
+      dataDir,
+      nodeId: identity.id,
+      keys,
+      ...(cut.overview && { laterChanges }),
+    };
   });
   if (request.cluster) removeTree(disk, keyringGroup(dataDir).log);
   disk.syncDirectory(dataDir);

@@ -33,6 +33,7 @@ export class StoredRows implements TextRows {
   private readonly database: Hashes;
   private readonly begin: () => void;
   private rows: Map<string, string> | null = null;
+  private readonly watchers = new Set<(name: string, text: string) => void>();
 
   /** @param begin - Prepares `database` for a command. */
   constructor(hashName: string, database: Hashes, begin: () => void) {
@@ -59,8 +60,18 @@ export class StoredRows implements TextRows {
     return rows;
   }
 
+  /**
+   * @param watcher - Gets the name and the present text of each row that is about to change.
+   * @returns a function that ends the calls.
+   */
+  beforeChange(watcher: (name: string, text: string) => void): () => void {
+    this.watchers.add(watcher);
+    return () => void this.watchers.delete(watcher);
+  }
+
   set(name: string, text: string): void {
     const { all } = this;
+    for (const watcher of this.watchers) watcher(name, all.get(name) ?? "");
     const field = Buffer.from(name, "latin1");
     this.begin();
     const hash = this.database.hash(this.hashName);

@@ -24,7 +24,7 @@ export interface Unlisted {
 }
 
 /** The distinct items, as many as a message can hold. */
-function shortened(items: Iterable<string>): string[] {
+export function shortened(items: Iterable<string>): string[] {
   const all = [...new Set(items)];
   const more = all.length - itemsMax;
   return more > 0 ? [...all.slice(0, itemsMax), `${more} more`] : all;

@@ -2,11 +2,11 @@
 // Method: a real node is given the options of each start. Only its rows remember earlier ones.
 // @module-tag virtual-time
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { laterRevocations } from "../../node/restore/revocations.ts";
 import { openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { pause } from "../../platform/testing/wait.ts";
 import { parseFile } from "../../state/acl/file.ts";
+import { laterRevocations } from "../restored.ts";
 import {
   accepted,
   type Configuration,
