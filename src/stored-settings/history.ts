@@ -229,6 +229,9 @@ export class SettingHistory {
       ...[...last]
         .filter(([name]) => name.startsWith(revokedRows))
         .map(([name, text]): Row => [name, text.startsWith(byCommand) ? text : byCommand]),
+      ...[...last].filter(
+        ([name]) => name.startsWith(formerRevokedRows) || name === formerPasswordsRow,
+      ),
       ...ended.map((grant) => [this.rowOf(grant), byCommand] as const),
       [countRow, last.get(countRow) ?? ""],
       [restoredRow, "yes"],

@@ -83,6 +83,19 @@ test("one command undoes the deletion of a user", async () => {
   expect(users.login("u", Buffer.from("p"))).not.toBeNull();
 });
 
+test("revocations that an earlier release has recorded later are taken over", async () => {
+  const users = directoryOf(new Map());
+  const row = `replaced value ${users.history.digestOf("password of u\nq")}`;
+  const last = new Map([
+    [row, "1"],
+    ["replaced passwords", "p"],
+  ]);
+  await users.rows.commit(() => laterRevocations(users.rows.all, last, nodePrimitives).changes);
+  expect(users.history.isRevoked(["password of u", "q"])).toBe(true);
+  expect(users.history.isRevoked(["requirepass", "p"])).toBe(true);
+  expect(users.history.isRevoked(["requirepass", "q"])).toBe(false);
+});
+
 test("deleted access keys stay deleted, and later ones are not added", async () => {
   const { users, summary } = await restoredAfter(`${u}; key A; key B`, "key A; key C");
   expect(users.accessKeys.all.map(({ id }) => id)).toEqual(["B"]);
