@@ -4,6 +4,7 @@
  * @module
  */
 
+import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { isStrongroomError } from "../../src/base/errors.ts";
@@ -18,6 +19,12 @@ import type { Service } from "./services.ts";
 
 export const etcdProgram = join(import.meta.dirname, "../../.etcd/etcd");
 const retryMs = 200;
+
+/** Without Go, the program may be Debian's etcd 3.4. */
+function compactionFlag(): string {
+  const isOld = /Version: 3\.[45]\./.test(execFileSync(etcdProgram, ["--version"]).toString());
+  return isOld ? "experimental-compaction-batch-limit" : "compaction-batch-limit";
+}
 
 /** How the members are reached. */
 interface EtcdAccess {
@@ -116,8 +123,8 @@ export class EtcdMembers {
       "listen-peer-urls": this.peerUrl(n),
       "initial-advertise-peer-urls": this.peerUrl(n),
       "initial-cluster": all.join(","),
-      // See docs/operations/etcd.md. Both etcd 3.4 and 3.6 know the flag by this name.
-      "experimental-compaction-batch-limit": "100",
+      // See docs/operations/etcd.md.
+      [compactionFlag()]: "100",
       "backend-batch-interval": "2s",
       "backend-batch-limit": "100",
       "log-level": "warn",
