@@ -224,7 +224,7 @@ export class SettingHistory {
    * @param ended - The grants that the restore removes. Earlier releases have not recorded all.
    */
   restoring(last = this.rows.all, ended: readonly Grant[] = []): RowChange[] {
-    return this.changes([
+    const changes = this.changes([
       ...[...this.rowsWith(recordRows), ...this.rowsWith(revokedRows)].map(removal),
       ...[...last]
         .filter(([name]) => name.startsWith(revokedRows))
@@ -234,8 +234,9 @@ export class SettingHistory {
       ),
       ...ended.map((grant) => [this.rowOf(grant), byCommand] as const),
       [countRow, last.get(countRow) ?? ""],
-      [restoredRow, "yes"],
     ]);
+    // This row is written even if it exists, because a write must not be empty.
+    return [...changes, this.rows.change(restoredRow, "yes")];
   }
 }
 
