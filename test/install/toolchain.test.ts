@@ -42,6 +42,7 @@ test("addon: a compiler without C23 is named as the cause, or passed over for an
   const addon = join(clone, "native/build/strongroom.node");
   for (const name of ["cc", "gcc", "clang"])
     provide(`bin/${name}`, 'case "$*" in *-std=c23*) exit 1 ;; esac');
+  provide("native/build/strongroom.node", "built from older sources");
   const stderr = expect.stringMatching(/no compiler for C23 .*without the native addon/);
   expect(run(process.execPath, "native/build.mjs")).toEqual({ status: 0, stderr });
   expect(existsSync(addon)).toBe(false);

@@ -105,7 +105,7 @@ export function banner(facts: BannerFacts): string[] {
   const sealed = status.encryption ? "encrypted" : "NOT ENCRYPTED";
   const plain =
     status.primitives === "node"
-      ? ["  note      native addon not available: encryption is slower"]
+      ? ["  note      native addon not available: encryption is slower; see docs/install.md"]
       : [];
   return [
     ...stateLines(facts),
