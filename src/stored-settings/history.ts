@@ -125,6 +125,13 @@ export class SettingHistory {
     return this.rows.all.has(this.rowOf(grant, formerRevokedRows));
   }
 
+  /** Whose file has revoked the grant, and may therefore take that back. Null if none has. */
+  revokingFile(grant: Grant): "own" | "other" | null {
+    const author = this.rows.get(this.rowOf(grant));
+    if (author === this.ownFile) return "own";
+    return author.startsWith("file ") ? "other" : null;
+  }
+
   /** The settings of the users that have a line in the files of some node. */
   private get usersWithLines(): ReadonlySet<string> {
     const records = this.rowsWith(`${recordRows}users `).map(([, text]) => text);
@@ -225,8 +232,9 @@ export class SettingHistory {
    */
   restoring(last = this.rows.all, ended: readonly Grant[] = []): RowChange[] {
     const changes = this.changes([
-      ...[...this.rowsWith(recordRows), ...this.rowsWith(revokedRows)].map(removal),
-      ...[...last]
+      ...this.rowsWith(recordRows).map(removal),
+      // An intruder may have given a grant again, so the revocations of both times count.
+      ...[...this.rowsWith(revokedRows), ...last]
         .filter(([name]) => name.startsWith(revokedRows))
         .map(([name, text]): Row => [name, text.startsWith(byCommand) ? text : byCommand]),
       ...[...last].filter(

@@ -83,6 +83,12 @@ test("one command undoes the deletion of a user", async () => {
   expect(users.login("u", Buffer.from("p"))).not.toBeNull();
 });
 
+test("a revocation from before the restored time stays, although it was undone later", async () => {
+  const { users } = await restoredAfter("u on >p; del u", "u on >p");
+  expect(users.history.isRevoked(["password of u", "on"])).toBe(true);
+  expect(users.history.isRevoked(["password of other", "on"])).toBe(false);
+});
+
 test("revocations that an earlier release has recorded later are taken over", async () => {
   const users = directoryOf(new Map());
   const row = `replaced value ${users.history.digestOf("password of u\nq")}`;

@@ -203,3 +203,20 @@ test("group options: removing a joining node's overruled option changes nothing"
   await startWith(nodes[1], {});
   expect(await everywhere((node) => parameterOf(node, "maxmemory"))).toBe("7");
 });
+
+test.each(["012", "102", "210"])("rollback over two versions, in the order %s", async (last) => {
+  const deploy = async (order: string, ...users: string[]) => {
+    for (const number of order) {
+      await startWith(nodes[Number(number)], { users });
+      await inStep(nodes);
+    }
+  };
+  await deploy("012", "app on >p1 ~* +@all");
+  await deploy("012", "app on >p2 ~* +get");
+  await deploy("120");
+  await deploy(last[0], "app on >p1 ~* +@all");
+  expect(await everywhere((node) => accepted(node, "app p1", "app p2"))).toBe("");
+  await deploy(last.slice(1), "app on >p1 ~* +@all");
+  expect(await everywhere((node) => accepted(node, "app p1", "app p2"))).toBe("app p1");
+  expect(String(nodes[0].node.engine.users.get("app"))).toMatch(/~\* .*\+@all/);
+});

@@ -96,9 +96,13 @@ export function afterEdit(
 ): User | undefined {
   const { history } = users;
   const stored = found ?? new User(line.name);
-  const isRevoked = history.isRevoked(loginGrant(line.name, enabledState));
-  const staysOff = !stored.enabled && (isRevoked || edit.wasListed(enabledState));
-  if (found === undefined && line.enabled && staysOff) return undefined;
+  const on = loginGrant(line.name, enabledState);
+  const staysOff = !stored.enabled && (history.isRevoked(on) || edit.wasListed(enabledState));
+  // In a rollback, another node's file enables the user, but only this one may return some grants.
+  const isRollback =
+    history.revokingFile(on) === "other" &&
+    grantsBeyond(line, null).some((grant) => history.revokingFile(grant) === "own");
+  if (found === undefined && line.enabled && staysOff && !isRollback) return undefined;
   const credentials = credentialsAfter(users, line, stored, edit);
   const user = withCredentials(
     hasRevokedPermissions(users, line, stored) ? stored : line,

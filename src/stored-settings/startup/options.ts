@@ -109,13 +109,15 @@ function storedRules(users: UserDirectory, name: string): string {
 }
 
 function lineNumbers(text: string): Map<string | undefined, number> {
-  return new Map(text.split("\n").map((line, n) => [/^\s*user (\S+)/.exec(line)?.[1], n + 1]));
+  return new Map(
+    text.split("\n").map((line, n) => [/^\s*user ([^ \t\r]+)/.exec(line)?.[1], n + 1]),
+  );
 }
 
-/** In a group, the leader runs ACL LOAD. The command cannot read `user` lines. */
+/** ACL LOAD cannot read `user` lines, and in a group it would read the leader's file instead. */
 function commandFor({ isMember }: StartingNode, { setting }: UserFile): string {
-  if (setting === "user") return "ACL SETUSER NAME reset RULES";
-  return `ACL LOAD, which applies all lines of the ${isMember ? "leader's " : ""}file`;
+  if (setting === "user" || isMember) return "ACL SETUSER NAME reset RULES";
+  return "ACL LOAD, which applies all lines of the file";
 }
 
 /** One offer for each line. Beside `requirepass`, that of "default" needs no password. */

@@ -72,8 +72,8 @@ export class StartupPlan {
   decide(): Decision[] {
     const { password, file, parameters: given } = this.options;
     const parameters = given === undefined ? [] : this.ofParameters(given);
-    const channels = parameters.find(({ name }) => name === "acl-pubsub-default")?.after;
-    const lines = file === undefined ? [] : this.ofFile(file, channels === "allchannels");
+    const channels = parameters.find(({ name }) => name === "acl-pubsub-default");
+    const lines = file === undefined ? [] : this.ofFile(file, channels);
     return [
       ...(password === undefined ? [] : [this.ofPassword(password)]),
       ...lines,
@@ -123,11 +123,15 @@ export class StartupPlan {
     return this.judged("password", offer, base, edit);
   }
 
-  private ofFile(file: UserFile, openChannels: boolean): Decision[] {
+  /** @param channels - An edit of `acl-pubsub-default` is an edit of the lines that it affects. */
+  private ofFile(file: UserFile, channels: Decision | undefined): Decision[] {
     const { users } = this;
     const { history } = users;
     const hasPassword = this.options.password !== undefined && !this.options.passwordYields;
-    const lines = lineOffers(this.node, file, { openChannels, hasPassword });
+    const linesWith = (value: string | undefined): Offer[] =>
+      lineOffers(this.node, file, { openChannels: value === "allchannels", hasPassword });
+    const lines = linesWith(channels?.after);
+    const former = channels?.verdict === "applies" ? linesWith(channels.before) : lines;
     const options = optionsOf(lines);
     const isKnown = history.record("users") === null && history.knowsFile(file.text);
     const base = isKnown ? "stored" : this.baseOf("users");
@@ -137,10 +141,13 @@ export class StartupPlan {
       .map((name) => omissionOffer(users, file, name))
       .filter(({ name }) => !options.has(name))
       .map((offer) => this.judged("users", offer, base, () => ""));
-    return [...lines.map((line) => this.ofLine(line, base, hasPassword)), ...omissions];
+    const decisions = lines.map((line, n) =>
+      this.ofLine(line, base, hasPassword, line.wanted() !== former[n].wanted()),
+    );
+    return [...decisions, ...omissions];
   }
 
-  private ofLine(offer: Offer, ofFile: Base, hasPassword: boolean): Decision {
+  private ofLine(offer: Offer, ofFile: Base, hasPassword: boolean, isAffected: boolean): Decision {
     const { users } = this;
     const name = userOf(offer.name);
     const line = User.parse(name, offer.wanted()) as User;
@@ -156,7 +163,8 @@ export class StartupPlan {
     );
     const wasListed = (one: string): boolean => former.has(digestOf(one));
     const edit = { wasListed, addsNone: hasPassword && name === defaultName };
-    return this.judged("users", offer, base, () =>
+    const compared = isAffected && former ? nothing : base;
+    return this.judged("users", offer, compared, () =>
       String(afterEdit(users, line, stored, edit) ?? ""),
     );
   }

@@ -412,3 +412,60 @@ test("revocations: no row that records them is mistaken for a user", async () =>
   await users.delete(["temporary"]);
   expect([...users.storedRules.keys()]).toEqual(["default"]);
 });
+
+test("default: `requirepass` and a line can replace each other, and be rolled back", async () => {
+  const versions = { a: { password: "a" }, b: { users: ["default on >b ~* +@all"] } };
+  for (const name of ["a", "b", "a", "b", "a"] as const) {
+    expect(await start(versions[name])).toEqual([]);
+    expect(accepted(node, "a", "b")).toBe(name);
+  }
+});
+
+test("default: one start without `requirepass` does not make it an edit", async () => {
+  await start({ password: "a" });
+  await users.set("default", [">b"]);
+  await start({});
+  await start({ password: "a" });
+  expect(accepted(node, "a", "b")).toBe("a,b");
+});
+
+test("default: `requirepass` is reported while only the database disables the user", async () => {
+  expect(await start({ password: "a", users: ["default off ~* +@all"] })).toEqual([]);
+  expect(await start({ password: "a", users: [] })).toEqual(["requirepass"]);
+  const [, , name, ...rules] = `${started.ignored[0].command}`.replace("PASSWORD", "a").split(" ");
+  await users.set(name, rules);
+  expect([started.ignored, accepted(node, "a")]).toEqual([[], "a"]);
+});
+
+test("acl-pubsub-default: its edit applies to lines without their own channels", async () => {
+  const lines = ["a on >p +@all", "b on >p resetchannels &news +@all"];
+  const startAs = (value: string) =>
+    start({ users: lines, parameters: { "acl-pubsub-default": value } });
+  const isOpen = () => users.get("a")?.root.allChannels;
+  await startAs("allchannels");
+  await users.set("b", ["~added"]);
+  await users.set("a", ["<p", ">q"]);
+  expect(isOpen()).toBe(true);
+  await startAs("resetchannels");
+  expect([isOpen(), accepted(node, "a p", "a q")]).toEqual([false, "a q"]);
+  expect(String(users.get("b"))).toContain("~added");
+  await startAs("allchannels");
+  expect(isOpen()).toBe(true);
+});
+
+test("report: a line is found by its number, whatever the bytes of its user's name", async () => {
+  const name = Buffer.from("voilà").toString("latin1");
+  await start({ users: [`${name} on >p`] });
+  await users.set(name, ["+get"]);
+  expect(labelsOf(started.ignored)).toEqual(["aclfile (line 1)"]);
+});
+
+test("restore: a line for a new user lets the operator in, and deletes no other user", async () => {
+  await start({ password: "a" });
+  await users.set("app", ["on", ">p"]);
+  await users.set("default", ["off"]);
+  await restore();
+  await start({ password: "a", prefer: "stored" });
+  await start({ password: "a", users: ["rescue on >r ~* +@all"] });
+  expect(accepted(node, "a", "app p", "rescue r")).toBe("app p,rescue r");
+});

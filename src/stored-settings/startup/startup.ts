@@ -92,13 +92,17 @@ export class StartupSettings {
     // An edit that was made after the start waits for the next one.
     const isDue = ({ verdict, stored, before }: Decision): boolean =>
       this.current !== this.decisions && verdict === "applies" && stored() === before;
+    // No password works for a disabled user. If the configuration has a line, that one is reported.
+    const hasLine = this.current.some(({ name }) => name === userSetting(defaultName));
+    const isUnusable = ({ set }: Decision): boolean =>
+      set === "password" && !hasLine && !this.users.default.enabled;
     return this.current
       .filter((one) => one.option !== undefined && !pending.has(one.name) && !isDue(one))
-      .filter(({ wanted, stored }) => wanted() !== stored())
+      .filter((one) => one.wanted() !== one.stored() || isUnusable(one))
       .map((one) => ({
         name: one.name,
         label: one.label,
-        command: one.command,
+        command: isUnusable(one) ? "ACL SETUSER default on resetpass >PASSWORD" : one.command,
         isWithheld: one.isRevoked(),
       }));
   }
@@ -259,8 +263,25 @@ export class StartupSettings {
     const rows = [
       ...(password === undefined ? [] : this.recording("password")),
       ...(file === undefined ? [] : this.recording("users")),
+      ...(users.has(defaultName) ? this.forgettingAbsent() : []),
     ];
     return { users, isEdit: true, rows };
+  }
+
+  /**
+   * Both `requirepass` and a line can set the default user. When one of them replaces the other,
+   * the absent one is forgotten, so that its return is an edit.
+   */
+  private forgettingAbsent(): RowChange[] {
+    const { history } = this.users;
+    const forgetting = (set: OptionSet, name: string): RowChange[] => {
+      const record = history.record(set);
+      if (record === null) return [];
+      const options = new Map([...record.options].filter(([one]) => one !== name));
+      return history.recording(set, { ...record, options });
+    };
+    if (this.options.password === undefined) return forgetting("password", passwordSetting);
+    return this.options.file === undefined ? forgetting("users", userSetting(defaultName)) : [];
   }
 
   private async storeParameters(): Promise<void> {
