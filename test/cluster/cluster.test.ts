@@ -95,6 +95,8 @@ test("cluster: CLUSTER FAILOVER promotes its node even if the leader has just di
   const leader = await cluster.leader();
   const [follower] = cluster.nodes.filter(({ name }) => name !== leader.name);
   const client = await Client.open(follower);
+  // Otherwise the failover could wait for the login until this node has been elected.
+  await client.call("GET", "lock");
   await Promise.all([cluster.kill(leader), client.call("CLUSTER", "FAILOVER", "FORCE")]);
   expect(String(await client.call("ROLE"))).toMatch(/^master/);
   client.close();
