@@ -38,7 +38,7 @@ test("site: the search finds a page, whose diagram is drawn", async () => {
   }
   await page.getByRole("searchbox").fill("key hierarchy");
   await page.getByRole("link", { name: /The key hierarchy/ }).click();
-  await visitor.sees("One subkey per segment", page.locator(".diagram svg"));
+  await visitor.sees("Storage key", page.locator(".diagram svg"));
   expect([...hosts].filter(Boolean)).toEqual(["localhost"]);
   expect(visitor.faults).toEqual([]);
   expect(server.output).not.toMatch(/warning|error|failed/i);

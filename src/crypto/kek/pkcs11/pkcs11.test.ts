@@ -143,7 +143,7 @@ test("pkcs11: without the addon, the error says what to install", async () => {
   const kek = await open(kekSpec(1), { pkcs11: () => null });
   const refused = kek.wrap(dek(), binding);
   await expect(refused).rejects.toThrow(coded("KEK_DRIVER_MISSING"));
-  await expect(refused).rejects.toThrow(/gcc/);
+  await expect(refused).rejects.toThrow(/GCC 14/);
 });
 
 test("pkcs11: missing, ambiguous and unsuitable keys have their own codes", async () => {
