@@ -72,8 +72,8 @@ export class StartupPlan {
   decide(): Decision[] {
     const { password, file, parameters: given } = this.options;
     const parameters = given === undefined ? [] : this.ofParameters(given);
-    const channels = parameters.find(({ name }) => name === "acl-pubsub-default");
-    const lines = file === undefined ? [] : this.ofFile(file, channels);
+    const channels = parameters.find(({ name }) => name === "acl-pubsub-default")?.after;
+    const lines = file === undefined ? [] : this.ofFile(file, channels === "allchannels");
     return [
       ...(password === undefined ? [] : [this.ofPassword(password)]),
       ...lines,
@@ -123,15 +123,11 @@ export class StartupPlan {
     return this.judged("password", offer, base, edit);
   }
 
-  /** @param channels - An edit of `acl-pubsub-default` is an edit of the lines that it affects. */
-  private ofFile(file: UserFile, channels: Decision | undefined): Decision[] {
+  private ofFile(file: UserFile, openChannels: boolean): Decision[] {
     const { users } = this;
     const { history } = users;
     const hasPassword = this.options.password !== undefined && !this.options.passwordYields;
-    const linesWith = (value: string | undefined): Offer[] =>
-      lineOffers(this.node, file, { openChannels: value === "allchannels", hasPassword });
-    const lines = linesWith(channels?.after);
-    const former = channels?.verdict === "applies" ? linesWith(channels.before) : lines;
+    const lines = lineOffers(this.node, file, { openChannels, hasPassword });
     const options = optionsOf(lines);
     const isKnown = history.record("users") === null && history.knowsFile(file.text);
     const base = isKnown ? "stored" : this.baseOf("users");
@@ -141,13 +137,10 @@ export class StartupPlan {
       .map((name) => omissionOffer(users, file, name))
       .filter(({ name }) => !options.has(name))
       .map((offer) => this.judged("users", offer, base, () => ""));
-    const decisions = lines.map((line, n) =>
-      this.ofLine(line, base, hasPassword, line.wanted() !== former[n].wanted()),
-    );
-    return [...decisions, ...omissions];
+    return [...lines.map((line) => this.ofLine(line, base, hasPassword)), ...omissions];
   }
 
-  private ofLine(offer: Offer, ofFile: Base, hasPassword: boolean, isAffected: boolean): Decision {
+  private ofLine(offer: Offer, ofFile: Base, hasPassword: boolean): Decision {
     const { users } = this;
     const name = userOf(offer.name);
     const line = User.parse(name, offer.wanted()) as User;
@@ -163,8 +156,7 @@ export class StartupPlan {
     );
     const wasListed = (one: string): boolean => former.has(digestOf(one));
     const edit = { wasListed, addsNone: hasPassword && name === defaultName };
-    const compared = isAffected && former ? nothing : base;
-    return this.judged("users", offer, compared, () =>
+    return this.judged("users", offer, base, () =>
       String(afterEdit(users, line, stored, edit) ?? ""),
     );
   }

@@ -437,20 +437,16 @@ test("default: `requirepass` is reported while only the database disables the us
   expect([started.ignored, accepted(node, "a")]).toEqual([[], "a"]);
 });
 
-test("acl-pubsub-default: its edit applies to lines without their own channels", async () => {
-  const lines = ["a on >p +@all", "b on >p resetchannels &news +@all"];
+test("acl-pubsub-default: its edit is reported for a line, and undoes no command", async () => {
   const startAs = (value: string) =>
-    start({ users: lines, parameters: { "acl-pubsub-default": value } });
-  const isOpen = () => users.get("a")?.root.allChannels;
-  await startAs("allchannels");
-  await users.set("b", ["~added"]);
-  await users.set("a", ["<p", ">q"]);
-  expect(isOpen()).toBe(true);
-  await startAs("resetchannels");
-  expect([isOpen(), accepted(node, "a p", "a q")]).toEqual([false, "a q"]);
-  expect(String(users.get("b"))).toContain("~added");
-  await startAs("allchannels");
-  expect(isOpen()).toBe(true);
+    start({ users: ["a on >p ~* +@all"], parameters: { "acl-pubsub-default": value } });
+  expect(await startAs("allchannels")).toEqual([]);
+  expect(await startAs("resetchannels")).toEqual(["aclfile (line 1)"]);
+  await users.set("a", ["-@all"]);
+  for (const value of ["allchannels", "resetchannels"]) {
+    await startAs(value);
+    expect(String(users.get("a"))).toMatch(/-@all$/);
+  }
 });
 
 test("report: a line is found by its number, whatever the bytes of its user's name", async () => {
