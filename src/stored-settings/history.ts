@@ -206,6 +206,14 @@ export class SettingHistory {
     return this.changes(rows);
   }
 
+  /** The changes that remove one option from this node's record. */
+  forgetting(set: OptionSet, name: string): RowChange[] {
+    const record = this.record(set);
+    if (!record?.options.has(name)) return [];
+    const options = new Map([...record.options].filter(([one]) => one !== name));
+    return this.recording(set, { ...record, options });
+  }
+
   /** False for a new database, and for the data of 1.0.0-rc.4 or earlier. */
   get hasParameters(): boolean {
     return this.rows.all.has(parametersRow);

@@ -1,10 +1,12 @@
 /**
- * Decides what an edited line of an ACL file changes. Hazard: the line may still contain grants
- * that have been revoked since, and an edit of something else must not bring them back.
+ * Decides what an edited line of an ACL file changes, and what changes if the edit of another
+ * option gives a line a new meaning. Hazard: the line may still contain grants that have been
+ * revoked since, and an edit of something else must not bring them back.
  * @module
  */
 
 import { permitsMore } from "../../state/acl/compare.ts";
+import { selectorRules } from "../../state/acl/describe.ts";
 import { parseFile } from "../../state/acl/file.ts";
 import { User } from "../../state/acl/user.ts";
 import {
@@ -110,4 +112,37 @@ export function afterEdit(
   );
   user.change(line.enabled && !staysOff ? "on" : "off");
   return user;
+}
+
+/**
+ * An edit of `acl-pubsub-default` changes only the channels that the line leaves open to it.
+ * @param former - The line as it was read before that edit.
+ */
+export function afterChannelsEdit(users: UserDirectory, former: User, line: User, stored: User) {
+  const user = stored.copy({ openChannels: false });
+  const wanted = [line.root, ...line.selectors];
+  for (const [n, was] of [former.root, ...former.selectors].entries()) {
+    const { allChannels } = wanted[n];
+    if (allChannels === was.allChannels) continue;
+    const rules = selectorRules(was);
+    const same =
+      n === 0 ? [user.root] : user.selectors.filter((one) => selectorRules(one) === rules);
+    for (const one of same) if (one.channels.length === 0) one.allChannels = allChannels;
+  }
+  return hasRevokedPermissions(users, user, stored) ? stored : user;
+}
+
+/**
+ * When `requirepass` is removed, the passwords in the line of "default" take its place.
+ * @param removed - The digest of that option.
+ */
+export function afterPasswordRemoval(
+  users: UserDirectory,
+  removed: string,
+  line: User,
+  stored: User,
+): User {
+  const wasListed = (one: string): boolean => users.history.digestOf(one) === removed;
+  const credentials = credentialsAfter(users, line, stored, { wasListed, addsNone: false });
+  return withCredentials(stored, credentials);
 }

@@ -5,7 +5,7 @@
 
 import type { User } from "../../state/acl/user.ts";
 import { defaultName } from "../../state/acl/user.ts";
-import { credentialsOf, withCredentials } from "../grants.ts";
+import { credentialsOf, passwordSetting, withCredentials } from "../grants.ts";
 import type { UserChange, UserDirectory } from "../users.ts";
 import { lineOptions } from "./lines.ts";
 
@@ -25,7 +25,12 @@ export function loadUsers(
     const line = found.get(defaultName);
     if (hasPassword && line?.nopass)
       next.set(defaultName, withCredentials(line, credentialsOf(users.default)));
-    const rows = users.history.recording("users", { options: lineOptions(users, text), text });
+    const { history } = users;
+    const rows = [
+      ...history.recording("users", { options: lineOptions(users, text), text }),
+      // The line takes the place of `requirepass`, whose return is then an edit.
+      ...(line && !hasPassword ? history.forgetting("password", passwordSetting) : []),
+    ];
     return { users: next, isEdit: true, rows };
   });
 }

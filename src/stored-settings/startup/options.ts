@@ -5,7 +5,7 @@
  */
 
 import { parseFile } from "../../state/acl/file.ts";
-import type { User } from "../../state/acl/user.ts";
+import type { Sha256, User } from "../../state/acl/user.ts";
 import { defaultName } from "../../state/acl/user.ts";
 import {
   credentialsOf,
@@ -108,10 +108,11 @@ function storedRules(users: UserDirectory, name: string): string {
   return storedUser(users, name)?.toString() ?? "";
 }
 
-function lineNumbers(text: string): Map<string | undefined, number> {
-  return new Map(
-    text.split("\n").map((line, n) => [/^\s*user ([^ \t\r]+)/.exec(line)?.[1], n + 1]),
-  );
+/** Beside `allchannels`, Redis refuses a line that lists channels. It must not get all of them. */
+function readLine(sha256: Sha256, text: string, openChannels: boolean): User | undefined {
+  const { users, errors } = parseFile("", text, { openChannels }, sha256);
+  if (openChannels && errors.length > 0) return readLine(sha256, text, false);
+  return users.values().next().value;
 }
 
 /** ACL LOAD cannot read `user` lines, and in a group it would read the leader's file instead. */
@@ -120,29 +121,37 @@ function commandFor({ isMember }: StartingNode, { setting }: UserFile): string {
   return "ACL LOAD, which applies all lines of the file";
 }
 
+export interface LineOffer extends Offer {
+  /** The user that the line describes, with or without `acl-pubsub-default allchannels`. */
+  readAs(openChannels: boolean): User;
+}
+
 /** One offer for each line. Beside `requirepass`, that of "default" needs no password. */
 export function lineOffers(
   node: StartingNode,
   file: UserFile,
   how: { readonly openChannels: boolean; readonly hasPassword: boolean },
-): Offer[] {
+): LineOffer[] {
   const { users } = node;
-  const { setting, text } = file;
-  const options = lineOptions(users, text);
-  const numbers = lineNumbers(text);
+  const { setting } = file;
+  const options = lineOptions(users, file.text);
   const place = setting === "user" ? "directive" : "line";
-  return [...parseFile("", text, how, users.host.sha256).users].map(([name, user]) => {
+  return file.text.split("\n").flatMap((text, n): LineOffer | [] => {
+    const user = readLine(users.host.sha256, text, how.openChannels);
+    if (user === undefined) return [];
+    const { name } = user;
     const isOverridden = name === defaultName && how.hasPassword && user.passwords.length === 0;
     const line = (): User =>
       isOverridden ? withCredentials(user, credentialsOf(users.storedDefault())) : user;
     return {
       name: userSetting(name),
-      label: `${setting} (${place} ${numbers.get(name)})`,
+      label: `${setting} (${place} ${n + 1})`,
       option: options.get(userSetting(name)),
       wanted: () => String(line()),
       stored: () => storedRules(users, name),
       isRevoked: () => hasRevokedGrant(users, line(), storedUser(users, name)),
       command: commandFor(node, file),
+      readAs: (openChannels) => readLine(users.host.sha256, text, openChannels) as User,
     };
   });
 }

@@ -16,11 +16,12 @@
  */
 import { isAuditRule } from "../../state/acl/audit-rules.ts";
 import { defaultName, User } from "../../state/acl/user.ts";
-import { credentialsOf } from "../grants.ts";
+import { credentialsOf, loginGrant, passwordSetting, userSetting } from "../grants.ts";
 import type { OptionRecord, OptionSet } from "../history.ts";
-import { afterEdit } from "./lines.ts";
+import { afterChannelsEdit, afterEdit, afterPasswordRemoval, isWithheld } from "./lines.ts";
 import type { StartingNode, StoredParameter } from "./node.ts";
 import {
+  type LineOffer,
   lineOffers,
   type Offer,
   omissionOffer,
@@ -47,6 +48,12 @@ export interface Decision extends Offer {
 /** What the options are compared with, or else which side wins. */
 type Base = OptionRecord | "stored" | "startup" | "ask";
 
+/** The value of `acl-pubsub-default` after the start, and whether this node has edited it. */
+interface Channels {
+  readonly isOpen: boolean;
+  readonly isEdit: boolean;
+}
+
 const nothing: OptionRecord = { options: new Map() };
 
 export function optionsOf(offers: readonly Offer[]): Map<string, string> {
@@ -72,13 +79,32 @@ export class StartupPlan {
   decide(): Decision[] {
     const { password, file, parameters: given } = this.options;
     const parameters = given === undefined ? [] : this.ofParameters(given);
-    const channels = parameters.find(({ name }) => name === "acl-pubsub-default")?.after;
-    const lines = file === undefined ? [] : this.ofFile(file, channels === "allchannels");
+    const channels = this.channelsOf(parameters);
+    const how = { openChannels: channels.isOpen, hasPassword: this.hasPassword };
+    const lines = file === undefined ? [] : lineOffers(this.node, file, how);
     return [
-      ...(password === undefined ? [] : [this.ofPassword(password)]),
-      ...lines,
+      ...(password === undefined ? [] : [this.ofPassword(password, lines)]),
+      ...(file === undefined ? [] : this.ofFile(file, lines, channels)),
       ...parameters,
     ];
+  }
+
+  /** True if `requirepass` takes precedence over the passwords in a line. */
+  private get hasPassword(): boolean {
+    return this.options.password !== undefined && !this.options.passwordYields;
+  }
+
+  /** Each node compares with its own record, because only one may be able to undo the edit. */
+  private channelsOf(parameters: readonly Decision[]): Channels {
+    const { history } = this.users;
+    const name = "acl-pubsub-default";
+    const open = "allchannels";
+    const decision = parameters.find((one) => one.name === name);
+    const isOpen = decision?.after === open;
+    const record = this.node.isJoining ? null : history.record("parameters");
+    if (record === null || decision?.after !== decision?.wanted()) return { isOpen, isEdit: false };
+    const wasOpen = record.options.get(name) === history.digestOf(open);
+    return { isOpen, isEdit: decision !== undefined && isOpen !== wasOpen };
   }
 
   /** Every start records its parameters, so a node with only that record has lacked the others. */
@@ -94,13 +120,22 @@ export class StartupPlan {
     return isOfOthers ? "stored" : nothing;
   }
 
-  /** @param edit - Returns the value after an edit, without what is withheld. */
-  private judged(set: OptionSet, offer: Offer, base: Base, edit: () => string): Decision {
+  /**
+   * @param edit - Returns the value after an edit, without what is withheld.
+   * @param follow - Adds the effect of other options' edits to a value.
+   */
+  private judged(
+    set: OptionSet,
+    offer: Offer,
+    base: Base,
+    edit: () => string,
+    follow = (value: string): string => value,
+  ): Decision {
     const { name, option } = offer;
     const before = offer.stored();
     const isRecord = typeof base !== "string";
     const isEdit = isRecord ? option !== base.options.get(name) : base !== "stored";
-    const after = isEdit ? edit() : before;
+    const after = follow(isEdit ? edit() : before);
     const verdict = after === before ? "stays" : base === "ask" ? "conflict" : "applies";
     const wasIdle = isRecord ? !isEdit && base.idle?.has(name) === true : this.node.isJoining;
     const isIdle = wasIdle && option !== undefined && after !== offer.wanted();
@@ -115,19 +150,28 @@ export class StartupPlan {
     return isUnset && !this.node.isJoining ? nothing : base;
   }
 
-  private ofPassword(password: string): Decision {
+  /** True if only a command could make a password in the line of "default" work. */
+  private hasUselessLine(lines: readonly LineOffer[]): boolean {
+    const { users } = this;
+    const line = lines.find(({ name }) => name === userSetting(defaultName))?.readAs(false);
+    const isUseless = (one: string): boolean =>
+      isWithheld(users, users.storedDefault(), one) &&
+      users.history.revokingFile(loginGrant(defaultName, one)) === null;
+    return line?.passwords.every(isUseless) === true;
+  }
+
+  private ofPassword(password: string, lines: readonly LineOffer[]): Decision {
     const { passwordYields = false } = this.options;
     const offer = passwordOffer(this.users, password, passwordYields);
-    const base = passwordYields ? "stored" : this.baseOfDefault("password");
+    const yields = passwordYields && !this.hasUselessLine(lines);
+    const base = yields ? "stored" : this.baseOfDefault("password");
     const edit = (): string => (offer.isRevoked() ? offer.stored() : password);
     return this.judged("password", offer, base, edit);
   }
 
-  private ofFile(file: UserFile, openChannels: boolean): Decision[] {
+  private ofFile(file: UserFile, lines: readonly LineOffer[], channels: Channels): Decision[] {
     const { users } = this;
     const { history } = users;
-    const hasPassword = this.options.password !== undefined && !this.options.passwordYields;
-    const lines = lineOffers(this.node, file, { openChannels, hasPassword });
     const options = optionsOf(lines);
     const isKnown = history.record("users") === null && history.knowsFile(file.text);
     const base = isKnown ? "stored" : this.baseOf("users");
@@ -137,10 +181,10 @@ export class StartupPlan {
       .map((name) => omissionOffer(users, file, name))
       .filter(({ name }) => !options.has(name))
       .map((offer) => this.judged("users", offer, base, () => ""));
-    return [...lines.map((line) => this.ofLine(line, base, hasPassword)), ...omissions];
+    return [...lines.map((line) => this.ofLine(line, base, channels)), ...omissions];
   }
 
-  private ofLine(offer: Offer, ofFile: Base, hasPassword: boolean): Decision {
+  private ofLine(offer: LineOffer, ofFile: Base, channels: Channels): Decision {
     const { users } = this;
     const name = userOf(offer.name);
     const line = User.parse(name, offer.wanted()) as User;
@@ -155,10 +199,24 @@ export class StartupPlan {
         : base.options.get(offer.name)?.split(" "),
     );
     const wasListed = (one: string): boolean => former.has(digestOf(one));
-    const edit = { wasListed, addsNone: hasPassword && name === defaultName };
-    return this.judged("users", offer, base, () =>
-      String(afterEdit(users, line, stored, edit) ?? ""),
-    );
+    const edit = { wasListed, addsNone: this.hasPassword && name === defaultName };
+    const removed = closes ? this.removedPassword : undefined;
+    const follow = (rules: string): string => {
+      if (rules === "" || !(channels.isEdit || removed)) return rules;
+      let user = User.parse(name, rules) as User;
+      if (channels.isEdit)
+        user = afterChannelsEdit(users, offer.readAs(!channels.isOpen), line, user);
+      return String(removed ? afterPasswordRemoval(users, removed, line, user) : user);
+    };
+    const edited = (): string => String(afterEdit(users, line, stored, edit) ?? "");
+    return this.judged("users", offer, base, edited, follow);
+  }
+
+  /** The digest of a `requirepass` that has hidden the passwords in the ACL file, and is gone. */
+  private get removedPassword(): string | undefined {
+    const { password, file } = this.options;
+    const isGone = password === undefined && file?.setting === "aclfile" && !this.node.isJoining;
+    return isGone ? this.users.history.record("password")?.options.get(passwordSetting) : undefined;
   }
 
   private ofParameters(given: ReadonlyMap<string, string>): Decision[] {

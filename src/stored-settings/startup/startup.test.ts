@@ -437,16 +437,83 @@ test("default: `requirepass` is reported while only the database disables the us
   expect([started.ignored, accepted(node, "a")]).toEqual([[], "a"]);
 });
 
-test("acl-pubsub-default: its edit is reported for a line, and undoes no command", async () => {
-  const startAs = (value: string) =>
-    start({ users: ["a on >p ~* +@all"], parameters: { "acl-pubsub-default": value } });
-  expect(await startAs("allchannels")).toEqual([]);
-  expect(await startAs("resetchannels")).toEqual(["aclfile (line 1)"]);
-  await users.set("a", ["-@all"]);
-  for (const value of ["allchannels", "resetchannels"]) {
-    await startAs(value);
-    expect(String(users.get("a"))).toMatch(/-@all$/);
+// `open` and `closed` are starts with that default, and the rest are rules of ACL SETUSER.
+test.each([
+  ["open closed", "resetchannels -@all +get"],
+  ["closed open", "&* -@all +get"],
+  ["open -get closed", "resetchannels -@all -get"],
+  ["open -get closed open", "&* -@all -get"],
+  ["open resetchannels closed open", "resetchannels -@all +get"],
+  ["closed &news open closed", "resetchannels &news -@all +get"],
+  ["closed &* closed", "&* -@all +get"],
+])("acl-pubsub-default: %s leaves a line's user with %s", async (steps, expected) => {
+  const values: Record<string, string> = { open: "allchannels", closed: "resetchannels" };
+  for (const step of steps.split(" ")) {
+    const parameters = { "acl-pubsub-default": values[step] };
+    if (step in values) await start({ users: ["a on nopass +get"], parameters });
+    else await users.set("a", [step]);
   }
+  expect(String(users.get("a"))).toBe(`on nopass sanitize-payload ${expected}`);
+});
+
+test("acl-pubsub-default: an edit that follows the same CONFIG SET reaches the lines", async () => {
+  const lines = ["a on >p +get"];
+  await start({ users: lines, parameters: { "acl-pubsub-default": "allchannels" } });
+  await configSet(node, "acl-pubsub-default", "resetchannels");
+  expect(await start({ users: lines })).toEqual([]);
+  expect(String(users.get("a"))).not.toContain("&*");
+});
+
+test("acl-pubsub-default: a line that lists channels never gets all of them", async () => {
+  await start({ users: ["a on >p &news"], parameters: { "acl-pubsub-default": "allchannels" } });
+  expect(String(users.get("a"))).toContain("resetchannels &news");
+});
+
+test.each([
+  ["", "b"],
+  [">c", "b"],
+  [">b", "b"],
+  [">b <b", "a"],
+])("default: after `%s`, removing `requirepass` beside a line leaves %s", async (rules, left) => {
+  const lines = ["default on >b ~* +@all"];
+  await start({ password: "a", users: lines });
+  for (const rule of rules.split(" ").filter(Boolean)) await users.set("default", [rule]);
+  await start({ users: lines });
+  expect(accepted(node, ..."abc")).toBe(left);
+  await users.set("default", [">a"]);
+  await start({ users: lines });
+  expect(accepted(node, "a")).toBe("a");
+});
+
+test("default: removing `requirepass` beside `nopass` does not open the database", async () => {
+  const lines = ["default on nopass ~* +@all"];
+  await start({ password: "a", users: lines });
+  await start({ users: lines });
+  expect(accepted(node, "a", "any")).toBe("a");
+});
+
+test("default: `requirepass` yields to a line only if that could still work", async () => {
+  const beside = (password: string) =>
+    start({ password, passwordYields: true, users: ["default on >b ~* +@all"] });
+  await beside("x");
+  await beside("y");
+  expect(accepted(node, ..."bxy")).toBe("b");
+  await configSet(node, "requirepass", "c");
+  await beside("y");
+  expect(accepted(node, ..."bcy")).toBe("c");
+  await beside("z");
+  expect(accepted(node, ..."bcz")).toBe("z");
+});
+
+test("restore: a new `requirepass` works beside a line whose password is revoked", async () => {
+  const lines = ["default on >b ~* +@all"];
+  await start({ users: lines });
+  const then = new Map(users.rows.all);
+  await configSet(node, "requirepass", "c");
+  const { changes } = laterRevocations(then, users.rows.all, users.host);
+  await writeOld(Object.fromEntries(changes.map(({ name, to }) => [name, to])));
+  await start({ password: "z", passwordYields: true, users: lines });
+  expect(accepted(node, ..."bcz")).toBe("z");
 });
 
 test("report: a line is found by its number, whatever the bytes of its user's name", async () => {

@@ -263,7 +263,7 @@ export class StartupSettings {
     const rows = [
       ...(password === undefined ? [] : this.recording("password")),
       ...(file === undefined ? [] : this.recording("users")),
-      ...(users.has(defaultName) ? this.forgettingAbsent() : []),
+      ...this.forgettingAbsent(users.has(defaultName)),
     ];
     return { users, isEdit: true, rows };
   }
@@ -272,16 +272,14 @@ export class StartupSettings {
    * Both `requirepass` and a line can set the default user. When one of them replaces the other,
    * the absent one is forgotten, so that its return is an edit.
    */
-  private forgettingAbsent(): RowChange[] {
+  private forgettingAbsent(isChanged: boolean): RowChange[] {
     const { history } = this.users;
-    const forgetting = (set: OptionSet, name: string): RowChange[] => {
-      const record = history.record(set);
-      if (record === null) return [];
-      const options = new Map([...record.options].filter(([one]) => one !== name));
-      return history.recording(set, { ...record, options });
-    };
-    if (this.options.password === undefined) return forgetting("password", passwordSetting);
-    return this.options.file === undefined ? forgetting("users", userSetting(defaultName)) : [];
+    const { password, file } = this.options;
+    const line = userSetting(defaultName);
+    if (password !== undefined)
+      return isChanged && file === undefined ? history.forgetting("users", line) : [];
+    const hasLine = this.decisions.some(({ name }) => name === line);
+    return hasLine ? history.forgetting("password", passwordSetting) : [];
   }
 
   private async storeParameters(): Promise<void> {

@@ -14,6 +14,7 @@ export const digestOf = (text: string): string =>
 
 export interface Configuration {
   readonly password?: string;
+  readonly passwordYields?: boolean;
   /** The lines of an ACL file, without the word `user`. */
   readonly users?: readonly string[];
   readonly parameters?: Readonly<Record<string, string>>;
@@ -28,7 +29,14 @@ export function fileOf(lines: readonly string[]): string {
 /** Does what `serve` does with its options once the node is open. */
 export async function startWith(
   { node }: TestNode,
-  { password, users, parameters = {}, prefer, isJoining = false }: Configuration,
+  {
+    password,
+    passwordYields = false,
+    users,
+    parameters = {},
+    prefer,
+    isJoining = false,
+  }: Configuration,
   hooks: Partial<StartupHooks> = {},
 ): Promise<StartupSettings> {
   const { engine } = node;
@@ -36,6 +44,7 @@ export async function startWith(
   await engine.userBarrier.pass("brief");
   const options = {
     password: password && digestOf(password),
+    passwordYields,
     file: users && ({ setting: "aclfile", text: fileOf(users) } as const),
     parameters: new Map(Object.entries(parameters)),
     prefer,
