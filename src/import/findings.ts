@@ -4,6 +4,7 @@
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
+import type { Word } from "../resp/requests.ts";
 import type { Report } from "./report.ts";
 
 /** Maximum number of lines that are remembered, so that a second pass does not repeat them. */
@@ -39,6 +40,8 @@ export class Findings {
   isInexact = false;
   /** True if the source is running, so that its search indexes are copied separately. */
   copiesIndexes = false;
+  /** See `Target.valueBytesMax`. */
+  valueBytesMax = Infinity;
   private readonly report: Report;
   private readonly listsAll: boolean;
   private readonly known = new Set<string>();
@@ -62,6 +65,13 @@ export class Findings {
     if (this.kinds.size < knownMax) this.kinds.add(kind);
     const refusal = this.collects ? null : this.refusal();
     if (refusal !== null) throw refusal;
+  }
+
+  /** The kind for `unsupported` if the target would refuse an argument of a command, or null. */
+  excessOf(words: readonly Word[]): string | null {
+    const { valueBytesMax } = this;
+    if (words.every(({ length }) => length <= valueBytesMax)) return null;
+    return `a name, string or element above the target's value-bytes-max of ${valueBytesMax} bytes`;
   }
 
   /** True if `unsupported` has been called with this kind. */

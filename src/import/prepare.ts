@@ -9,12 +9,13 @@ import { StrongroomError } from "../base/errors.ts";
 import { memoryBytesFor } from "../base/memory-budget.ts";
 import type { RedisClient } from "./client.ts";
 import { Findings } from "./findings.ts";
+import { FencedFlush } from "./flush.ts";
 import { readIndexes } from "./indexes/copy.ts";
 import { type ImportRecord, readRecord } from "./record.ts";
 import { checkStop, type ImportRequest, mebibytes } from "./report.ts";
 import type { Shard } from "./shards.ts";
 import type { Survey } from "./survey.ts";
-import { keyCounts, type Route, type Target, takenOver } from "./target.ts";
+import { keyCounts, type Route, type Target, takenOver, together } from "./target.ts";
 import { listMissingCommands, warnOfOtherMode } from "./usage.ts";
 
 /** An import that is loading keys updates its record about once per second. */
@@ -55,9 +56,10 @@ interface GroupState {
   readonly diskFreeBytes: number;
 }
 
-export function findingsOf(request: ImportRequest): Findings {
+export function findingsOf(request: ImportRequest, target: Target): Findings {
   const findings = new Findings(request.report, request.skips, request.checks);
   findings.copiesIndexes = "source" in request;
+  findings.valueBytesMax = target.valueBytesMax;
   return findings;
 }
 
@@ -159,6 +161,13 @@ export async function prepareTarget(plan: Plan): Promise<Records> {
   const { target, request, findings } = plan;
   const flushes = request.filled === "flush";
   const records = await quietRecords(plan);
+  using connections = new DisposableStack();
+  const fences: FencedFlush[] = [];
+  for (const group of flushes ? target.groups : []) {
+    const client = connections.adopt(await target.connect(group), (one) => one.close());
+    client.keepAlive();
+    fences.push(await FencedFlush.begin(client, plan.routes, group));
+  }
   const states = await target.each(stateOf);
   await readIndexes(plan.masters ?? [], findings);
   refuse(evictionError(states), findings.refusal());
@@ -169,12 +178,13 @@ export async function prepareTarget(plan: Plan): Promise<Records> {
     const survey = await plan.survey();
     refuse(findings.refusal(), sizeError(plan, states, survey), memoryError(plan, states, survey));
   }
-  if (loses)
-    await target.each(async (client) => {
-      checkStop(request.report);
-      await client.call("FLUSHALL");
-      await client.call("FUNCTION", "FLUSH");
-    });
+  if (!loses) return records.map(() => null);
+  checkStop(request.report);
+  const commands = [["FLUSHALL"], ["FUNCTION", "FLUSH"]];
+  await together(
+    fences.map((fence) => fence.run(commands)),
+    () => {},
+  );
   return records.map(() => null);
 }
 

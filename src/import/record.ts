@@ -3,7 +3,7 @@
  * with the data. The import deletes the key when it finishes.
  * @module
  */
-import { importRecordKey } from "../state/commands/import-record.ts";
+import { importRecordKey, recordFields } from "../state/commands/import-record.ts";
 import type { RedisClient } from "./client.ts";
 
 /** The record keys of additional routes have this key as a prefix. */
@@ -36,6 +36,8 @@ export interface ImportRecord {
    * needed.
    */
   readonly phase: "loading" | "following" | "finishing";
+  /** True unless the import merges. The target refuses applications until `finishing`. */
+  readonly isExclusive?: boolean | undefined;
   /** The process that is running the import. */
   readonly owner: string;
   /** The position in the file, or in the source's replication stream. */
@@ -73,15 +75,10 @@ export function recordText({ suspectKeys, unconfirmed, ...rest }: ImportRecord):
 
 /** Returns null for any value that is not a valid record. */
 export function parseRecord(value: unknown): ImportRecord | null {
-  if (!Buffer.isBuffer(value)) return null;
-  try {
-    const { doubts, ...record } = JSON.parse(value.toString());
-    return typeof record.owner === "string" && Number.isSafeInteger(record.position)
-      ? { ...record, suspectKeys: doubts }
-      : null;
-  } catch {
-    return null;
-  }
+  const fields = recordFields(value);
+  if (fields === null) return null;
+  const { doubts, ...record } = fields;
+  return { ...record, suspectKeys: doubts } as ImportRecord;
 }
 
 /** The connection must have database 0 selected. */

@@ -9,7 +9,7 @@ import { type RetryPolicy, retry } from "../base/retry.ts";
 import { slotCount } from "../base/slots.ts";
 import { keepAliveTime } from "../platform/process/scheduler.ts";
 import { ReplyError } from "../resp/values.ts";
-import { ownedName } from "../state/commands/import-record.ts";
+import { importClientName, ownedName } from "../state/commands/import-record.ts";
 import { databasesMax } from "../state/keyspace/encoding-limits.ts";
 import { RedisClient, replyText, sideError } from "./client.ts";
 import { recordKey } from "./record.ts";
@@ -57,36 +57,49 @@ export function keyCountsIn(info: string): Map<number, number> {
   return new Map(rows.map(([, database, keys]) => [Number(database), Number(keys)]));
 }
 
+function valueLimitOf({ endpoint }: Shard): Promise<number> {
+  return withClient(RedisClient.open(endpoint, "target"), async (client) => {
+    const info = String(await client.call("INFO", "memory"));
+    return Number(/^value_bytes_max:(\d+)/m.exec(info)?.[1] ?? Infinity);
+  });
+}
+
 export class Target {
   readonly groups: readonly Shard[];
   readonly databaseCount: number;
+  /** The longest argument that the target accepts. It closes the connection after a longer one. */
+  readonly valueBytesMax: number;
   private readonly skips: boolean;
 
-  private constructor(groups: readonly Shard[], skips: boolean) {
+  private constructor(groups: readonly Shard[], skips: boolean, valueBytesMax: number) {
+    this.valueBytesMax = valueBytesMax;
     this.skips = skips;
     this.groups = groups;
     this.databaseCount = groups[0].slots === null ? databasesMax : 1;
   }
 
   /** @throws IMPORT_TARGET_FOREIGN; IMPORT_TARGET_FAILED, as do all methods. */
-  static open({ target: endpoint, skips }: ImportRequest): Promise<Target> {
-    return withClient(RedisClient.open(endpoint, "target"), async (client) => {
+  static async open({ target: endpoint, skips }: ImportRequest): Promise<Target> {
+    const groups = await withClient(RedisClient.open(endpoint, "target"), async (client) => {
       // With the wrong port, --flush would empty the source server itself.
       if (!/^redis_build_id:strongroom/m.test(String(await client.call("INFO", "server"))))
         throw new StrongroomError("IMPORT_TARGET_FOREIGN", `${endpoint.host}:${endpoint.port}`);
       const [reply] = await client.exchange([["SELECT", "1"]]);
       const isDivided = reply instanceof ReplyError && reply.message.includes("cluster mode");
-      if (!isDivided) return new Target([wholeShard(endpoint)], skips);
-      const groups = await clusterShards(client, endpoint);
-      const served = groups.flatMap(({ slots }) => [...(slots ?? [])]).filter(Boolean).length;
+      if (!isDivided) return [wholeShard(endpoint)];
+      const shards = await clusterShards(client, endpoint);
+      const served = shards.flatMap(({ slots }) => [...(slots ?? [])]).filter(Boolean).length;
       if (served < slotCount) throw sideError("target", "some hash slots have no leader");
-      return new Target(groups, skips);
+      return shards;
     });
+    return new Target(groups, skips, Math.min(...(await Promise.all(groups.map(valueLimitOf)))));
   }
 
   /** Connects to the current leader of a group. */
   async connect(group: Shard): Promise<RedisClient> {
     const client = await RedisClient.open(await locate(group, "target"), "target");
+    // Unlike CLIENT SETNAME, this needs no permission.
+    await client.send("HELLO", "2", "SETNAME", importClientName);
     // A transaction contains changes to many slots, as well as the record.
     if (group.slots !== null) await client.send("CLIENT", "CAPA", "cross-slot");
     return client;

@@ -57,7 +57,7 @@ function listGaps(record: ImportRecord, findings: Findings): void {
 export async function endWithoutSource(request: ImportRequest): Promise<boolean> {
   const { report, owner } = request;
   const target = await Target.open(request);
-  const findings = findingsOf(request);
+  const findings = findingsOf(request, target);
   const recordKeys = new Map<Shard, string[]>();
   await target.resumingEach(report, async (client, group) =>
     recordKeys.set(group, await findRecords(client, report)),

@@ -307,6 +307,8 @@ export class LibraryClient implements Client {
 
   /** @throws ReplyError, including for a command that the user may not run. */
   private permitted(user: string | null, db: number, found: Prepared): Prepared {
+    const loading = this.node.engine.importGate.refusalOf(found.spec);
+    if (loading !== null) throw new ReplyError(loading);
     if (user === null) return found;
     try {
       const rules = this.server.userNamed(user);

@@ -15,6 +15,8 @@ let target: RawClient;
 beforeAll(async () => {
   node = await new Server().start();
   target = await RawClient.open(node.port);
+  // The tests look at the target, and disturb it, while an import is unfinished.
+  await target.call("CLIENT", "SETNAME", "strongroom-import");
 });
 
 afterAll(async () => {

@@ -32,6 +32,8 @@ beforeAll(async () => {
   node = await new Server().start();
   [source, target] = await Promise.all([redis, node].map(({ port }) => RawClient.open(port)));
   await source.call("CONFIG", "SET", "repl-diskless-sync-delay", "0");
+  // The tests look at the target, and disturb it, while an import is unfinished.
+  await target.call("CLIENT", "SETNAME", "strongroom-import");
 });
 
 afterAll(async () => {
@@ -267,6 +269,30 @@ test.for([
     expect(output).toContain("IMPORT_TAKEN_OVER");
   },
 );
+
+test("import: a flush that arrives after another import has finished deletes nothing", async () => {
+  await fillList();
+  await target.call("SET", "old", "1");
+  const url = `redis://127.0.0.1:${redis.port}`;
+  const release = await heldAt("FLUSHALL", url, "--flush", "--finish");
+  await completed(url, "--flush", "--finish");
+  await target.call("RPUSH", "l", "new");
+  expect((await release()).output).toContain("IMPORT_TAKEN_OVER");
+  expect(String(await target.call("LLEN", "l"))).toBe(":50001\r\n");
+});
+
+test.each(["psync", "scan"])("import: applications are refused until it ends: %s", async (how) => {
+  await fillList();
+  const from = [`redis://127.0.0.1:${redis.port}`, "--method", how];
+  const application = await RawClient.open(node.port);
+  const following = importer(...from, "--flush");
+  await says(following, "follows the source");
+  expect(String(await application.call("RPUSH", "l", "early"))).toMatch(/^-LOADING .*--finish/);
+  await completed(...from, "--finish");
+  expect(String(await application.call("RPUSH", "l", "new"))).toBe(":50001\r\n");
+  application.close();
+  await following.ended;
+});
 
 test("import: one that was delayed before its end does not end a later one", async () => {
   await fillList();

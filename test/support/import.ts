@@ -22,6 +22,8 @@ export const closers: (() => unknown)[] = [];
 beforeAll(async () => {
   node = await new Server().start();
   target = await RawClient.open(node.port);
+  // The tests look at the target, and disturb it, while an import is unfinished.
+  await target.call("CLIENT", "SETNAME", "strongroom-import");
 });
 afterEach(async () => {
   for (const close of closers.splice(0).reverse()) await close();

@@ -154,6 +154,14 @@ export const importErrors = {
     kept: "this command has stopped, and the target has all its changes",
     todo: "continue with the other command, or find out who started it",
   },
+  IMPORT_UNFINISHED: {
+    retryable: true,
+    what: "an import into this database has not finished, so its data is not final",
+    kept: "the command was not executed",
+    todo:
+      "complete `strongroom import` with --finish, or with --without-source if the source is " +
+      "gone. To try out reads before that, send READONLY",
+  },
   IMPORT_SOURCE_CHANGES: {
     retryable: true,
     what: "the source is still receiving writes, so the target cannot replace it yet",

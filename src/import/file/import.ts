@@ -84,10 +84,11 @@ class FileImport {
 
   private async runRoute(client: RedisClient, route: Route, found: ImportRecord | null) {
     const { source, version, logs } = this.contents;
-    const { owner } = this.plan.request;
+    const { owner, filled } = this.plan.request;
     const start = {
       source,
       phase: "loading",
+      isExclusive: found === null ? filled !== "merge" : found.isExclusive,
       owner,
       position: 0,
       database: 0,
@@ -172,7 +173,7 @@ export function importFile(request: FileRequest): Promise<number> {
   return withFiles(request.path, async (files) => {
     const { report } = request;
     const target = await Target.open(request);
-    const findings = findingsOf(request);
+    const findings = findingsOf(request, target);
     const survey = new Survey(target, findings, report);
     const found = await survey.run(() => readContents(files, { target, survey, findings, report }));
     const contents = { ...found, source: found.source + layoutOf(target.groups) };

@@ -151,3 +151,21 @@ test("changes: a newer payload gets a known version, unless it is corrupted or u
   expect(sent("RESTORE", "k", "0", corrupted)).toEqual(corrupted);
   expect(() => sent("RESTORE", "k", "0", payload(29, 15))).toThrow("a compact hash");
 });
+
+test("changes: one with an argument that the target would refuse names its key", () => {
+  const listed: string[] = [];
+  const read = (line: string, skips: boolean) => {
+    const findings = new Findings({ ...silent, list: (text) => listed.push(text) }, skips);
+    findings.valueBytesMax = 5;
+    const reader = new ChangeReader({ position: 0, database: 0 }, whole, findings);
+    return reader.add(encode(line), nowMs)[0].commands.map((words) => words.join(" "));
+  };
+  expect(read("SET k 12345", false)).toEqual(["SET k 12345"]);
+  expect(() => read("SET k 123456", false)).toThrow(/IMPORT_DATA_UNSUPPORTED/);
+  expect(read("MSET a 1 b 123456", true)).toEqual(["UNLINK a", "UNLINK b"]);
+  expect(listed.map((line) => line.split(" in ")[0])).toEqual([
+    'unsupported: key "k"',
+    'skipped: key "a"',
+    'skipped: key "b"',
+  ]);
+});

@@ -17,7 +17,7 @@ import { missingDatabase } from "../rdb/scanner.ts";
 import { owns } from "../shards.ts";
 import type { Route } from "../target.ts";
 import { CommandReader } from "./command-reader.ts";
-import { checkOwnSlots, routed } from "./routing.ts";
+import { checkOwnSlots, keysOf, routed } from "./routing.ts";
 import { withShiftedExpiry } from "./shifted-expiry.ts";
 import { forClients } from "./stream-commands.ts";
 
@@ -163,6 +163,14 @@ export class ChangeReader {
     const lookalike = this.lookalikeOf(name, words);
     if (lookalike !== undefined) {
       this.omit(lookalike, key);
+      return false;
+    }
+    const excess = this.findings.excessOf(words);
+    if (excess !== null) {
+      const keys = keysOf(words).flatMap((one) => (one.isChanged ? [one.key] : []));
+      for (const one of keys.length === 0 ? [undefined] : keys) this.omit(excess, one);
+      const storable = keys.filter((one) => owns(group, one) && !this.findings.excessOf([one]));
+      if (isHere) this.commands.push(...storable.map((one) => ["UNLINK", one]));
       return false;
     }
     const isForeign = name.startsWith("restore") && isForeignPayload(words[3]);

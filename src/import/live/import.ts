@@ -10,6 +10,7 @@ import { type RetryPolicy, retry } from "../../base/retry.ts";
 import { keepAliveTime } from "../../platform/process/scheduler.ts";
 import { RedisClient } from "../client.ts";
 import { compare, type Snapshots } from "../compare/compare.ts";
+import { FencedFlush } from "../flush.ts";
 import { copyIndexes } from "../indexes/copy.ts";
 import { loadKeys } from "../load.ts";
 import { checkImport, findingsOf, type Plan, prepareTarget, type Records } from "../prepare.ts";
@@ -77,7 +78,7 @@ class LiveImport implements Plan {
     this.request = request;
     this.target = target;
     this.masters = masters;
-    this.findings = findingsOf(request);
+    this.findings = findingsOf(request, target);
     this.report = new SharedReport(request.report);
     this.source = `live${layoutOf(masters)}${layoutOf(target.groups)}`;
     const progress = { isLoading: false, loadedBytes: 0, commands: 0, behind: null };
@@ -179,10 +180,10 @@ class LiveImport implements Plan {
     if (!this.hasBegun) return true;
     if (!flows.some(({ isLoading }) => isLoading)) return false;
     await target.each(async (client, group) => {
-      const own = routes.filter((route) => route.group === group);
-      const records = await Promise.all(own.map(({ recordKey }) => readRecord(client, recordKey)));
-      if (records.some((record) => record && record.owner !== request.owner)) throw takenOver();
-      if (records.some(Boolean)) await client.call("FLUSHALL");
+      const flush = await FencedFlush.begin(client, routes, group);
+      if (flush.owners.some((owner) => owner !== null && owner !== request.owner))
+        throw takenOver();
+      if (flush.owners.includes(request.owner)) await flush.run([["FLUSHALL"]]);
     });
     return true;
   }
@@ -212,6 +213,7 @@ class LiveImport implements Plan {
     const record: ImportRecord = {
       source: this.source,
       phase: "loading",
+      isExclusive: true,
       owner: this.request.owner,
       position: 0,
       database: 0,

@@ -292,6 +292,25 @@ test.each([
   expect([found.call("EXISTS", "k"), found.call("EXISTS", "number")]).toEqual([0, 1]);
 });
 
+test.each([
+  ["SET", "k"],
+  ["RPUSH", "k", ...Array.from({ length: 2000 }, String)],
+  ["HSET", "k", "field"],
+  ["XADD", "k", "1-1", "field"],
+])("rdb: a value is named if the target would refuse a part of it: %s", async (...words) => {
+  const load = (bytes: number, skips: boolean) => {
+    const from = new Database();
+    from.call(...words, "x".repeat(bytes));
+    const found = Object.assign(new Database(), { skips, valueBytesMax: 50_000 });
+    return found.load(rdbFile([from.row("k"), source.row("number")], 14), undefined, 100);
+  };
+  expect((await load(50_000, false)).call("EXISTS", "k", "number")).toBe(2);
+  await expect(load(50_001, false)).rejects.toThrow(/UNSUPPORTED.*value-bytes-max of 50000/);
+  const found = await load(50_001, true);
+  expect(found.listed).toEqual([expect.stringMatching(/^skipped: key "k" .*value-bytes-max/)]);
+  expect([found.call("EXISTS", "k"), found.call("EXISTS", "number")]).toEqual([0, 1]);
+});
+
 test("rdb: a very large string arrives in parts, followed by its expiry", async () => {
   const bytes = (256 << 20) + 1;
   const head = [Buffer.from([0]), encodeString(Buffer.from("bits")), encodeLength(bytes)];

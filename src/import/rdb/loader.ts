@@ -55,17 +55,36 @@ export class RdbLoader {
   private readonly options: LoaderOptions;
   private selected = -1;
   private unconfirmedBytes = 0;
+  /** Why the target cannot store the current value, whose remaining commands are then dropped. */
+  private excess: string | null = null;
 
   constructor(options: LoaderOptions) {
-    this.options = options;
+    const send: Send = (...words) => {
+      this.excess ??= options.findings.excessOf(words);
+      return this.excess === null ? options.send(...words) : null;
+    };
+    this.options = { ...options, send };
   }
 
   /** @throws errors from the scanner and from `send`. */
   run(): Promise<RdbScanner> {
     return new RdbScanner(this.options, {
       key: (entry) => this.sendKey(entry),
-      library: (source) => this.options.send("FUNCTION", "LOAD", "REPLACE", source),
+      library: async (source) => {
+        await this.options.send("FUNCTION", "LOAD", "REPLACE", source);
+        await this.reportExcess();
+      },
     }).run();
+  }
+
+  private async reportExcess(entry?: Entry): Promise<void> {
+    const { excess } = this;
+    if (excess === null) return;
+    const { findings, send } = this.options;
+    this.excess = null;
+    if (entry !== undefined && findings.excessOf([entry.key]) === null)
+      await send("UNLINK", entry.key);
+    findings.unsupported(excess, entry);
   }
 
   private async sendKey(entry: Entry): Promise<void> {
@@ -76,11 +95,13 @@ export class RdbLoader {
     const until = entry.expireAt === 0 ? null : this.timeOf(entry, entry.expireAt, expireAtMax);
     if (entry.type === rdbType.string) {
       const value = await input.read(stringOf);
+      this.excess = this.options.findings.excessOf([value]);
       if (value.length > stringPartBytes) await this.sendLongString(key, value, until);
       else
         await (until === null ? send("SET", key, value) : send("SET", key, value, "PXAT", until));
     } else if (entry.type === rdbType.module) await this.sendModuleValue(entry, until);
     else await this.sendCollection(entry, until);
+    if (this.excess !== null) await this.reportExcess(entry);
     const pause = loaded(entry);
     if (pause !== null) await pause;
   }

@@ -52,7 +52,7 @@ class ScanImport implements Plan, ScanTask {
     this.target = target;
     this.routes = target.lanesOf({ slots: null });
     [this.route] = this.routes;
-    this.findings = findingsOf(request);
+    this.findings = findingsOf(request, target);
     this.source = `scan ${request.source.host}:${request.source.port}`;
   }
 

@@ -119,6 +119,7 @@ export class ScanSession {
     const stream = followers.map(({ first }) => first.runId).join();
     await this.checkRestart(keeper, stream);
     const [route, ...others] = task.routes;
+    const common = { source: task.source, isExclusive: true, owner, database: 0, stream };
     const first = await ChangesTarget.begin(keeper, route, async (present) => {
       const expected = task.isOwner ? owner : task.found?.owner;
       if (present?.owner !== owner && present?.owner !== expected) throw takenOver();
@@ -131,14 +132,14 @@ export class ScanSession {
       const position = (present?.position ?? 0) + 1;
       const { phase, finisher } = this;
       const asked = { finisher, finisherPosition: position };
-      return { source: task.source, phase, owner, position, database: 0, stream, ...asked };
+      return { ...common, phase, position, ...asked };
     });
     task.isOwner = true;
     this.writers.push(new GroupWriter(first));
     for (const other of others) {
       const target = await ChangesTarget.begin(await this.connect(other.group), other, async () => {
         await first.checkOwner();
-        return { source: task.source, phase: "following", owner, position: 0, database: 0, stream };
+        return { ...common, phase: "following", position: 0 };
       });
       this.writers.push(new GroupWriter(target));
     }

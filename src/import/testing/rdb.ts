@@ -37,6 +37,7 @@ export class Database {
   /** The findings of `load`, and whether it goes on after them. */
   readonly listed: string[] = [];
   skips = false;
+  valueBytesMax = Infinity;
 
   call(...words: Word[]): Value {
     const [name, ...args] = words.map((word) => Buffer.from(word as string, "latin1")) as [
@@ -73,6 +74,11 @@ export class Database {
       at += partBytes;
       return start < file.length ? file.subarray(start, at) : null;
     };
+    const findings = new Findings(
+      { ...silent, list: (line) => this.listed.push(line) },
+      this.skips,
+    );
+    findings.valueBytesMax = this.valueBytesMax;
     const loader = new RdbLoader({
       input: new RdbInput(part),
       send: (...words) => {
@@ -83,7 +89,7 @@ export class Database {
       shiftsExpiries: false,
       databaseCount: 16,
       takes: () => true,
-      findings: new Findings({ ...silent, list: (line) => this.listed.push(line) }, this.skips),
+      findings,
       ...(wholeBytesMax === undefined ? {} : { wholeBytesMax }),
       loaded: () => null,
     });

@@ -26,7 +26,7 @@ const reports = [
 type Report = (a: unknown, b: unknown, c: unknown, d: unknown, e: unknown) => void;
 
 export class Observers {
-  private readonly alarm: Alarm;
+  readonly alarm: Alarm;
   /**
    * Replaced on every change, so that an observer can detach while a notification is in progress.
    */

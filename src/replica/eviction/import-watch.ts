@@ -21,7 +21,8 @@ export class ImportWatch {
   private readonly physical = Buffer.alloc(physicalBytes);
   /** The name of the import's record depends on the group's slots. */
   private slots: Uint8Array | null = null;
-  private key = Buffer.from(importRecordKey);
+  /** The record's name, as of the last `isUnfinished`. */
+  key = Buffer.from(importRecordKey);
 
   constructor(deps: ImportWatchDeps) {
     this.deps = deps;

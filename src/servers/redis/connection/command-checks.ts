@@ -10,6 +10,7 @@ import type { RespParser } from "../../../resp/parser.ts";
 import type { Args } from "../../../state/commands/args.ts";
 import { type CommandSpec, isWrite } from "../../../state/commands/command.ts";
 import { arityFits, arityText, noReplicas, outOfMemory } from "../../../state/commands/errors.ts";
+import { importClientName } from "../../../state/commands/import-record.ts";
 import type { ConnectionServer } from "../connection-api.ts";
 import type {
   ClientConnection,
@@ -173,6 +174,13 @@ function blockOf({ engine }: ConnectionServer, { user }: Session, entry: TableEn
   return refusal;
 }
 
+/** The leader decides for the clients of a follower, which may not have seen the import end. */
+function importRefusal({ engine, relays }: ConnectionServer, session: Session, entry: TableEntry) {
+  const isTrial = session.localReads && !entry.isWrite;
+  if (entry.spec === null || relays || isTrial || session.name === importClientName) return null;
+  return engine.importGate.refusalOf(entry.spec);
+}
+
 /** The complete error text, or null if the command may run or be queued. */
 export function rejectReason(
   server: ConnectionServer,
@@ -198,6 +206,8 @@ export function rejectReason(
   if (denied !== null) return denied;
   const elsewhere = slotError(server, client, entry, args);
   if (elsewhere !== null) return elsewhere;
+  const loading = importRefusal(server, session, entry);
+  if (loading !== null) return loading;
   if (server.lacksReplicas && writes(session, entry)) return noReplicas;
   // The engine checks all other writes.
   if (session.transaction !== null && lacksMemory(server, session.transaction, entry, args))

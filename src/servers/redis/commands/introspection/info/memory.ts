@@ -139,5 +139,6 @@ export function memorySection(server: ServerContext): Field[] {
     ["index_bytes", data.indexBytes],
     ["index_records", data.index.records],
     ["index_records_max", data.index.recordsMax],
+    ["value_bytes_max", server.engine.memoryLimits.valueBytesMax],
   ];
 }
