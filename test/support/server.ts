@@ -86,6 +86,7 @@ export class Server {
     const environment = {
       STRONGROOM_STATE_DIR: this.stateDir,
       STRONGROOM_FAILURE_TIMEOUT: failureTimeout,
+      STRONGROOM_ENABLE_DEBUG_COMMAND: "local",
       ...(password !== undefined && { STRONGROOM_REQUIREPASS: password }),
       ...this.#options.environment,
     };

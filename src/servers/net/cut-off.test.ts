@@ -3,7 +3,7 @@
 // Method: three whole nodes in memory.
 // @module-tag virtual-time
 // @module-tag slow
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { replicaOf } from "../../backup/write/testing/rig.ts";
 import { pause, until } from "../../platform/testing/wait.ts";
 import { ServerGroup } from "./testing/server-group.ts";
@@ -37,6 +37,28 @@ test.each([0, 1])("cut off: node %i closes its waiting clients, and takes no new
   const subscriber = await group.clientWith(node, "subscribe news");
   expect(await group.connect(2).call("rpush jobs 1; llen jobs; publish news 1")).toBe("1 1 1");
   await until(() => subscriber.pushes.length > 0);
+});
+
+test.each([0, 1])("cut off: node %i trusts no earlier login until it is back", async (node) => {
+  const { group, answer } = await waitingAt(node);
+  await group.clientWith(0, "acl setuser app on >old ~* +@all; acl setuser gone on >p ~* +@all");
+  const logins = ["auth app old; readonly", "auth gone p"];
+  const [pooled, revoked] = await Promise.all(logins.map((one) => group.clientWith(node, one)));
+  await group.clientWith(0, "acl setuser app resetpass >new");
+  answer(false);
+  const { log } = replicaOf(group.nodes[0]);
+  const back = Promise.withResolvers<void>();
+  vi.spyOn(log, "barrier").mockReturnValue(back.promise);
+  await pause(8000);
+  for (const command of ["slowlog len", "config get timeout", "acl list", "get k"])
+    expect(await pooled.call(command), command).toBe("CLUSTERDOWN");
+  expect(await pooled.call("ping; select 0; role")).toMatch(/^PONG OK (master|slave)/);
+  back.resolve();
+  answer(true);
+  await pause(1500);
+  await group.clientWith(2, "acl deluser gone");
+  expect(await pooled.call("slowlog reset; readwrite; incr n")).toBe("OK OK 1");
+  expect(await revoked.call("slowlog len")).toBe("closed");
 });
 
 test("cut off: so does a follower that reaches only etcd", async () => {

@@ -325,3 +325,9 @@ test("logins: a node that waits for a recovery answers while its store is closed
   await closeAll([leader, follower]);
   expect(await connect(server)("auth admin", "ping", "get k")).toBe("+OK +PONG -CLUSTERDOWN");
 });
+
+test("debug: it is refused by default, even for a local client", async () => {
+  const node = await openTestNode(new MemoryDisk());
+  onTestFinished(() => node.node.close());
+  expect(await connect(serve(node))("debug sleep 0", "ping")).toBe("-ERR +PONG");
+});

@@ -6,7 +6,8 @@
  * then examine the node, but any command that reveals data or changes something waits for the
  * barrier. After that, the login is decided again, and a different result closes the connection.
  *
- * As in Redis, a connection outlives its password, so a confirmed login is never checked again.
+ * As in Redis, a connection outlives its password, so a confirmed login is never decided again.
+ * It does become provisional while its node is cut off, because its user may be revoked meanwhile.
  * See docs/decisions/0098-users-and-logins.md.
  * @module
  */
@@ -19,6 +20,7 @@ import type { Args } from "../../../state/commands/args.ts";
 import type { ClientConnection, ServerContext, Session, TableEntry } from "../context.ts";
 import { noLeader } from "./client-relay.ts";
 import { isQueued } from "./command-checks.ts";
+import { isOfSentinelListener } from "./message-commands.ts";
 
 /** Half of the time for which a change of the users waits for a follower that is behind. */
 const refreshMs = 500;
@@ -103,6 +105,18 @@ export function loginByDefault(server: ServerContext, client: ClientConnection) 
   return loginImplicitly(server, client, () => users.anonymous);
 }
 
+/** Makes a confirmed login wait for the barrier again, which enforces the changes of its user. */
+export function suspendLogin(client: ClientConnection): void {
+  const { session } = client;
+  if (!session.authenticated || session.provisional !== null) return;
+  const decideAgain = (): void => {
+    session.provisional = null;
+    client.refresh();
+  };
+  session.provisional = { decideAgain };
+  client.refresh();
+}
+
 /** True if a command must wait for `confirmLogin`. */
 export function needsConfirmation(
   server: ServerContext,
@@ -119,7 +133,7 @@ export function needsConfirmation(
   // The decision was postponed, so neither NOAUTH nor a reply would be justified.
   if (!session.authenticated && !isTolerated) return true;
   if (session.transaction !== null && isQueued(entry)) return false;
-  return !provisionalCommands.has(entry.name);
+  return !provisionalCommands.has(entry.name) && !isOfSentinelListener(entry, args, session);
 }
 
 /** @returns the error for the waiting command, or null. It may close the connection. */

@@ -37,14 +37,17 @@ export function isSentinelListener(session: Session, added: readonly string[] = 
   return areEvents && subscriptions(session) === channels.size;
 }
 
+/** True if a Sentinel client begins or ends to listen with this command. */
+export function isOfSentinelListener({ name }: TableEntry, args: Args, session: Session): boolean {
+  if (name !== "subscribe") return leaving.has(name) && isSentinelListener(session);
+  const added = Array.from({ length: args.count }, (_, n) => args.beginning(n, 64));
+  return isSentinelListener(session, added);
+}
+
 /** True if the client must have received all earlier messages before this command runs. */
 export function followsMessages(entry: TableEntry, args: Args, session: Session): boolean {
   const { name } = entry;
-  if (name === "subscribe") {
-    const added = Array.from({ length: args.count }, (_, n) => args.beginning(n, 64));
-    return !isSentinelListener(session, added);
-  }
-  if (joining.has(name)) return true;
+  if (joining.has(name)) return !isOfSentinelListener(entry, args, session);
   if (subscriptions(session) === 0 || (name !== "ping" && !leaving.has(name))) return false;
   return !isSentinelListener(session);
 }

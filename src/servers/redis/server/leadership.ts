@@ -7,6 +7,7 @@ import { User } from "../../../state/acl/user.ts";
 import type { UserDirectory } from "../../../stored-settings/users.ts";
 import { countFollowers, type RelayedSession } from "../cluster-api.ts";
 import type { Connection } from "../connection/connection.ts";
+import { suspendLogin } from "../connection/login.ts";
 import { isSentinelListener } from "../connection/message-commands.ts";
 import { subscriptions } from "../connection/session.ts";
 import type { Transport } from "../connection-api.ts";
@@ -40,7 +41,8 @@ export function followLeadership(server: LedServer): void {
     const serves = leads && !isStalled;
     if (served && !serves) steps.push(isStalled ? dropCache : (client) => client.renewTracking());
     if (readLocally && !mayReadLocally) steps.push((client) => dropLocalCache(server, client));
-    if (isCutOff && !wasCutOff) steps.push((client) => closeIfWaiting(server, client));
+    if (isCutOff && !wasCutOff)
+      steps.push((client) => closeIfWaiting(server, client), suspendLogin);
     wasLogging = isLogging;
     hadTerm = hasTerm;
     served = serves;

@@ -1,6 +1,6 @@
 /**
  * DEBUG subcommand [argument ...]: the subcommands that client test suites use.
- * `enable-debug-command` must allow it; the default is "local". As in Redis, DEBUG is a single
+ * `enable-debug-command` must allow it; the default is "no". As in Redis, DEBUG is a single
  * command of the table. Restrictions therefore apply to all of its subcommands.
  * @module
  */
