@@ -103,3 +103,14 @@ test("sentinel port: protected mode applies while the database has no password",
   data.settings.set("requirepass", "data");
   expect(sentinel.connect(remote())).not.toBeTypeOf("string");
 });
+
+test("sentinel port: its password works with any user name, and no other does", async () => {
+  const { data, sentinel } = await serveBoth({}, { requirepass: "own" });
+  await data.users.set("app", ["on", ">data", "+@all"]);
+  for (const login of ["auth app own", "hello 2 auth app own"]) {
+    const call = clientOf(sentinel);
+    expect(await call("auth app data")).toMatch(/^-WRONGPASS/);
+    expect(await call(login)).not.toMatch(/^-/);
+    expect(await call("role")).toContain("sentinel");
+  }
+});

@@ -36,7 +36,8 @@ interface Credentials {
 export function authenticate(call: Call, given: Credentials, reply: () => void) {
   const { server, client, args } = call;
   const { users, userBarrier } = server;
-  const username = given.username ?? defaultName;
+  // The sentinel port has only a password, but clients add the name that they use for the data.
+  const username = server.dataServer === null ? (given.username ?? defaultName) : defaultName;
   const digest = users.host.sha256(given.password).toString("hex");
   const object = nameWords(given.command, args)[0] ?? given.command;
   const find = () => users.loginWithDigest(username, digest);
