@@ -256,6 +256,7 @@ export class ServingNode implements StrongroomNode {
 
   acknowledgeAlarm(event: AlarmEvent): void {
     this.node.alarmCounts.acknowledge(event);
+    if (event === "store-corrupted") void this.replica.losses.accept();
   }
 
   readonly readPastKeys: StrongroomNode["readPastKeys"] = async (request, options, visit) => {

@@ -25,7 +25,7 @@ const keysPerCall = 1000;
 const namesPerStep = 5000;
 const callsPerStep = 100;
 const nameBytesMax = 64 * 1024;
-/** A cursor is a position among the hashes of the names, and grows towards this number. */
+/** The low bits of a cursor are a position among the names' hashes, which grows towards this. */
 const cursorEnd = 2 ** 32;
 
 /** A key that matches the search exactly is found immediately, even among billions of keys. */
@@ -74,7 +74,10 @@ export async function* allMatches(redis: Redis, search: Search) {
     cursors.delete(group);
     if (next !== "0") cursors.set(group, next);
     else if (cursors.size === 0) await requireSameSlots(slotLayout);
-    const left = [...cursors.values()].reduce((sum, at) => sum + 1 - Number(at) / cursorEnd, 0);
+    const left = [...cursors.values()].reduce(
+      (sum, at) => sum + 1 - ((Number(at) / cursorEnd) % 1),
+      0,
+    );
     yield { names, skipped, part: 1 - left / groups.length };
   }
 }

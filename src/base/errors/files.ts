@@ -299,6 +299,15 @@ export const fileErrors = {
       "in a cluster, try again after the node has repaired itself; otherwise overwrite or delete " +
       "the key, or restore a backup (docs/operations/corruption.md)",
   },
+  STORE_RESULT_INCOMPLETE: {
+    retryable: false,
+    what: "a stored record is corrupted, so a key may be missing from this listing or query",
+    kept: "a SCAN has returned all other keys, and they can still be read",
+    todo:
+      "in a cluster, try again after the node has repaired itself. Otherwise overwrite the key or " +
+      "restore a backup (docs/operations/corruption.md), or accept the loss with `strongroom " +
+      "health --acknowledge store-corrupted`",
+  },
   STORE_KEY_COLLISION: {
     retryable: false,
     what: "two key names map to the same physical key",

@@ -1,7 +1,7 @@
 /**
  * What the scrubber remembers across restarts: its position, its findings, and the time of the last
- * repair. The file is in the state directory, so a failing data disk cannot erase it. It only
- * affects when work is done, so a node whose file is unusable starts without it. See "State
+ * repair. The file is in the state directory, so a failing data disk cannot erase it. Its loss
+ * only repeats work, so a node whose file is unusable starts without it. See "State
  * directory" in docs/formats/files.md.
  * @module
  */
@@ -19,6 +19,8 @@ interface ScrubRecord {
   readonly last: number;
   /** The segments in which corruption was found. */
   readonly corrupted: readonly number[];
+  /** The number of corrupted records whose loss an operator has accepted. */
+  readonly acceptedRecords: number;
   /** When a corrupted store was last replaced by a copy. */
   readonly repairedMs: number;
   /** True from the deletion of a corrupted store until there is a new one. */
@@ -31,6 +33,7 @@ export const neverScrubbed: ScrubRecord = {
   next: 0,
   last: 0,
   corrupted: [],
+  acceptedRecords: 0,
   repairedMs: 0,
   isRebuilding: false,
 };
@@ -47,11 +50,21 @@ interface ScrubPlace {
 function decode(text: string): ScrubRecord | null {
   try {
     const { beganMs, completedMs, next, last, corrupted, repairedMs, ...rest } = JSON.parse(text);
-    const numbers = [beganMs, completedMs, next, last, repairedMs, ...corrupted];
+    const { acceptedRecords = 0 } = rest;
+    const numbers = [beganMs, completedMs, next, last, repairedMs, acceptedRecords, ...corrupted];
     const isValid = numbers.every((one) => Number.isSafeInteger(one) && one >= 0);
     if (rest.version !== version || !isValid || !Array.isArray(corrupted)) return null;
     const isRebuilding = rest.isRebuilding === true;
-    return { beganMs, completedMs, next, last, corrupted, repairedMs, isRebuilding };
+    return {
+      beganMs,
+      completedMs,
+      next,
+      last,
+      corrupted,
+      acceptedRecords,
+      repairedMs,
+      isRebuilding,
+    };
   } catch (error) {
     if (error instanceof SyntaxError || error instanceof TypeError) return null;
     throw error;
@@ -86,7 +99,8 @@ export class ScrubFile {
 
   /** Changes `record`. The next `save` or `close` writes it. */
   update(changes: Partial<ScrubRecord>): void {
-    this.current = { ...this.current, ...changes };
+    const isHealed = changes.corrupted?.length === 0;
+    this.current = { ...this.current, ...changes, ...(isHealed && { acceptedRecords: 0 }) };
     this.isDirty = true;
   }
 

@@ -29,7 +29,8 @@ export class KeyListing implements ChangeObserver {
   readonly keyspace: number;
   private readonly databases: Databases;
   private readonly catalog: NodeKeyCatalog;
-  private readonly pattern: Buffer;
+  /** Null for RANDOMKEY, which takes any key, and misses none. */
+  private readonly pattern: Buffer | null;
   private readonly budget: Budget;
   /** The score of a name is its expiry. */
   private readonly found: DistinctMembers;
@@ -41,7 +42,7 @@ export class KeyListing implements ChangeObserver {
     databases: Databases,
     catalog: NodeKeyCatalog,
     db: number,
-    pattern: Buffer,
+    pattern: Buffer | null,
     budget: Budget,
   ) {
     this.keyspace = databases.ids[db];
@@ -75,12 +76,16 @@ export class KeyListing implements ChangeObserver {
       eachName(resident.entries, this.keyspace, nowMs, this.visit, rest + 1, last);
       return rest === 0 ? null : { entry: rest, cursor };
     }
-    const next = this.catalog.scanNames(this.keyspace, cursor, stepKeys, this.visit);
+    const isChecked = this.pattern !== null;
+    const next = this.catalog.scanNames(this.keyspace, cursor, stepKeys, this.visit, isChecked);
     return next === 0n ? null : { entry: null, cursor: next };
   }
 
   private matches(buffer: Buffer, start: number, end: number): boolean {
-    return matchesAll(this.pattern) || paidMatch(this.budget, this.pattern, buffer, start, end);
+    const { pattern, budget } = this;
+    return (
+      pattern === null || matchesAll(pattern) || paidMatch(budget, pattern, buffer, start, end)
+    );
   }
 
   private readonly visit: NameVisitor = (buffer, start, end, expireAt) => {

@@ -33,7 +33,6 @@ const stepUnits = 1000 * stepEntries;
 const attemptsMax = 4;
 /** Writes may outpace the catalog, so a read waits for at most this many of its steps. */
 const catchUpStepsMax = 256;
-const everything = Buffer.from("*");
 
 export interface ListingDeps extends Pick<AdmissionDeps, "state"> {
   readonly machine: StateMachine;
@@ -77,7 +76,7 @@ export class ListingQueue {
       return outcome.result.value;
     }
     if (!this.isLong(spec, db)) return null;
-    const pattern = spec.readKind === "any-key" ? everything : Buffer.from(args.bytes(0));
+    const pattern = spec.readKind === "any-key" ? null : Buffer.from(args.bytes(0));
     wait.isWaiting = true;
     const listed = this.turns.run(async () => {
       let names: Members | null = null;
@@ -131,7 +130,11 @@ export class ListingQueue {
   }
 
   /** @returns null if the database has another keyspace by now. */
-  private async list(client: Client | null, db: number, pattern: Buffer): Promise<Members | null> {
+  private async list(
+    client: Client | null,
+    db: number,
+    pattern: Buffer | null,
+  ): Promise<Members | null> {
     const { machine, catalog, settings, scheduler, state } = this.deps;
     const { databases } = machine;
     const budget = new Budget();

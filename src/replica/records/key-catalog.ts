@@ -17,6 +17,7 @@ import { copyBytes } from "../../state/keyspace/pages/page/layout.ts";
 import { flag, pinned } from "../../state/keyspace/resident/entries.ts";
 import { expirySecondsMax } from "../../state/keyspace/resident/ports.ts";
 import type { Store, VisitRoot } from "../../storage/store/store.ts";
+import type { ListingStep, Losses } from "./losses.ts";
 import type { RecordLoader } from "./record-loader.ts";
 import {
   countKeys,
@@ -54,6 +55,8 @@ interface DirectoryDeps {
   readonly store: Store;
   readonly recordLoader: RecordLoader;
   readonly keys: PhysicalKeys;
+  /** Absent where no client lists keys. */
+  readonly losses?: Losses;
 }
 
 export class NodeKeyCatalog implements KeyCatalog {
@@ -297,13 +300,43 @@ export class NodeKeyCatalog implements KeyCatalog {
     return { cursor: end === 0 ? next : BigInt(end), keys };
   }
 
-  /** Like `scan`, for a keyspace, and with the expiries. @returns the next cursor. */
-  scanNames(keyspace: number, cursor: bigint, count: number, visit: NameVisitor): bigint {
-    this.resolve();
-    return this.scanStore(keyspace, cursor, count, (physical) => {
-      const name = this.readableName(keyspace, physical);
-      if (name !== null) visit(name, 0, name.length, this.expireAt);
+  checkedScan(database: number, cursor: bigint, count: number): ScanPage {
+    let keys: Buffer[] = [];
+    const next = this.checking(cursor, (position, skipped) => {
+      const page = this.scan(database, position, count, false, skipped);
+      keys = page.keys;
+      return page.cursor;
     });
+    return { cursor: next, keys };
+  }
+
+  /** See `Losses.step`. */
+  private checking(cursor: bigint, step: ListingStep): bigint {
+    const { losses } = this.deps;
+    if (losses === undefined) return step(cursor, () => {});
+    // A key that has expired is not missing.
+    return losses.step(cursor, step, (physical) => this.isAliveByIndex(physical) !== false);
+  }
+
+  /**
+   * Like `scan`, for a keyspace, and with the expiries.
+   * @param isChecked - Behave like `checkedScan`.
+   * @returns the next cursor.
+   */
+  scanNames(
+    keyspace: number,
+    cursor: bigint,
+    count: number,
+    visit: NameVisitor,
+    isChecked = false,
+  ): bigint {
+    this.resolve();
+    const step: ListingStep = (position, skipped) =>
+      this.scanStore(keyspace, position, count, (physical) => {
+        const name = this.readableName(keyspace, physical, false, skipped);
+        if (name !== null) visit(name, 0, name.length, this.expireAt);
+      });
+    return isChecked ? this.checking(cursor, step) : step(cursor, () => {});
   }
 
   /** The average number of records that `random` passes to draw one key. */

@@ -43,15 +43,17 @@ test("disk: builds, queries and cursors wait for cold records", async () => {
     expect([blockingReads, fetches > 0]).toEqual([0, true]);
 });
 
-test("disk: a build skips a corrupted document, and raises an alarm", async () => {
+test("disk: queries fail for a corrupted document, until its loss is accepted", async () => {
   const { client, disk, restart } = await openSearchNode();
   await client.setUp("FT.CREATE i SCHEMA t TEXT", "HSET good t word");
   await client.send("HSET bad t", "word ".repeat(1000));
   await client.node.node.engine.checkpoint();
   rotStore(disk);
   await restart();
-  expect(await client.keys("i", "word")).toEqual(["good"]);
+  expect(await client.send("FT.AGGREGATE i *")).toMatch("STORE_RESULT_INCOMPLETE");
   expect(client.node.alarms).toEqual([expect.stringMatching(/^record-damaged/)]);
+  client.node.node.acknowledgeAlarm("store-corrupted");
+  expect(await client.keys("i", "word")).toEqual(["good"]);
   await client.setUp("DEL bad", "HSET bad t word");
   expect(await client.keys("i", "word")).toEqual(["bad", "good"]);
 });
@@ -68,7 +70,7 @@ async function builtWithout(part: "key" | "page") {
   const flip = (): void => expect(corruptValue(disk, bytes)).toBe(1);
   flip();
   await client.setUp("FT.CREATE i SCHEMA t TEXT");
-  expect(await client.keys("i", "word")).toEqual(["good"]);
+  expect(await client.send("FT.SEARCH i word")).toMatch("STORE_RESULT_INCOMPLETE");
   return { client, bad, flip };
 }
 
@@ -76,6 +78,8 @@ const parts = ["key", "page"] as const;
 
 test.for(parts)("disk: a document is indexed once its %s can be read again", async (part) => {
   const { client, bad, flip } = await builtWithout(part);
+  await pause(2000);
+  client.node.node.acknowledgeAlarm("store-corrupted");
   const [, id] = (await client.send("FT.AGGREGATE i * WITHCURSOR COUNT 1")) as [Plain, number];
   await pause(12_000);
   expect(await client.keys("i", "word")).toEqual(["good"]);
@@ -87,8 +91,21 @@ test.for(parts)("disk: a document is indexed once its %s can be read again", asy
   expect(await client.send("FT.CURSOR DEL i", id)).toBe("OK");
 });
 
+test("disk: an index that was built before a record was corrupted keeps answering", async () => {
+  const { client, disk } = await openSearchNode();
+  await client.setUp("FT.CREATE i PREFIX 1 g SCHEMA t TEXT", "HSET good t word");
+  await client.setUp(["SET", "bad", "x".repeat(7000)]);
+  expect(await client.keys("i", "word")).toEqual(["good"]);
+  await client.node.node.engine.evictAll();
+  corruptValue(disk, 7000);
+  expect(await client.send("KEYS *")).toMatch("STORE_RESULT_INCOMPLETE");
+  expect(await client.keys("i", "word")).toEqual(["good"]);
+});
+
 test.for(parts)("disk: DD does not succeed while it misses a corrupted %s", async (part) => {
   const { client, bad } = await builtWithout(part);
+  await pause(2000);
+  client.node.node.acknowledgeAlarm("store-corrupted");
   expect(await client.send("FT.DROPINDEX i DD")).toMatch("STORE_RECORD_DAMAGED");
   await client.setUp(["DEL", bad]);
   await pause(6000);

@@ -31,6 +31,7 @@ import { readInternalLocally } from "../api/call.ts";
 import type { DiskWait } from "../api/disk-wait.ts";
 import type { Client, QueuedCommand, ReplicaEngine, WriteOutcome } from "../api/engine-api.ts";
 import type { StateView } from "../api/replica-state.ts";
+import type { Losses } from "../records/losses.ts";
 import { keysOf } from "../records/named-records.ts";
 import { deleteDocuments, listingOf } from "./document-deletion.ts";
 import { ClusterSearch, type ClusterSearchDeps } from "./groups/cluster-search.ts";
@@ -45,6 +46,7 @@ interface SearchDeps extends IndexerDeps, Omit<ClusterSearchDeps, "clock"> {
   readonly settings: IndexerDeps["settings"] & SearchSettings;
   readonly machine: { readonly timeMs: number; readonly appliedIndex: number };
   readonly state: StateView;
+  readonly losses: Pick<Losses, "requireAccepted">;
   readonly jobs: {
     whileServing(name: string, options: JobOptions, run: JobRun): Job;
     isSuspended(name: string): boolean;
@@ -205,6 +207,7 @@ export class SearchService implements SearchContext {
   private open(local: LocalIndex): IndexView {
     if (!this.catchUp(local)) throw new IndexNotReady(local.name);
     const index = this.indexOf(local);
+    if (local.hasGaps) this.deps.losses.requireAccepted();
     const { horizonMs } = this.deps.databases.execution;
     const { earliestMs } = index.documents.deadlines;
     if (earliestMs <= horizonMs && earliestMs !== Infinity) throw overdue(horizonMs);

@@ -3,6 +3,7 @@
  * https://redis.io/docs/latest/commands/scan/
  * @module
  */
+import type { KeyCatalog } from "../keyspace/api.ts";
 import { type Budget, price } from "../keyspace/budget.ts";
 import { CommandError } from "../keyspace/errors.ts";
 import { type Args, parseUint64 } from "./args.ts";
@@ -66,4 +67,9 @@ export function scanMatches(
   const matches = pattern === null || paidMatch(budget, pattern, element);
   if (matches) budget.pay(price.kept);
   return matches;
+}
+
+/** One page of a client's listing. The catalog of a logged script fails at a corrupted record. */
+export function listedPage(catalog: KeyCatalog, db: number, cursor: bigint, count: number) {
+  return catalog.checkedScan?.(db, cursor, count) ?? catalog.scan(db, cursor, count);
 }

@@ -236,6 +236,11 @@ export interface KeyCatalog {
    */
   scan(database: number, cursor: bigint, count: number, isStrict?: boolean): ScanPage;
   /**
+   * Like `scan`, for a client. After a corrupted record, the cursors exceed 2^32.
+   * @throws CommandError in place of the last page, if an earlier one has skipped such a record.
+   */
+  checkedScan?(database: number, cursor: bigint, count: number): ScanPage;
+  /**
    * The next `count` keys, and those with the same cursor as the last one, however many slots lie
    * between them. All replicas return the same page. @throws STORE_RECORD_DAMAGED.
    * @param bytesMax - The page also ends once its names have this size.

@@ -10,6 +10,7 @@ import type { MemberVisitor } from "../../keyspace/collections.ts";
 import { Members, memberBytes } from "../../keyspace/members.ts";
 import { type CommandContext, defineCommand } from "../command.ts";
 import { matchesAll, paidMatch } from "../glob.ts";
+import { listedPage } from "../scanning.ts";
 
 const pageSize = 1024;
 
@@ -17,7 +18,7 @@ function eachKey(directory: KeyCatalog, database: number, visit: MemberVisitor):
   if (directory.eachInMemory?.(database, visit) === true) return;
   let cursor = 0n;
   do {
-    const page = directory.scan(database, cursor, pageSize);
+    const page = listedPage(directory, database, cursor, pageSize);
     for (const key of page.keys) visit(key, 0, key.length);
     cursor = page.cursor;
   } while (cursor !== 0n);

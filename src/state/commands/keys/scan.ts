@@ -8,7 +8,7 @@
  */
 
 import { defineCommand } from "../command.ts";
-import { type ScanOptions, scanCursor, scanMatches, scanOptions } from "../scanning.ts";
+import { listedPage, type ScanOptions, scanCursor, scanMatches, scanOptions } from "../scanning.ts";
 import { rowOf } from "../value-types/table.ts";
 
 interface Parsed {
@@ -33,7 +33,7 @@ export const scan = defineCommand<Parsed>({
   parse: (args) => ({ cursor: scanCursor(args, 0), options: scanOptions(args, "scan") }),
   run({ db, keyspace }, { cursor, options }, reply) {
     const { count, type } = options;
-    const page = keyspace.directory.scan(db.number, cursor, count);
+    const page = listedPage(keyspace.directory, db.number, cursor, count);
     keyspace.execution.countHits(false);
     const hasType = (key: Buffer): boolean => {
       const actual = db.typeOf(key);

@@ -8,6 +8,7 @@ import { systemScheduler } from "../../../../../platform/process/scheduler.ts";
 import { readLocally } from "../../../../../replica/api/call.ts";
 import { Args } from "../../../../../state/commands/args.ts";
 import { look } from "../../../../../state/commands/look.ts";
+import { listedPage } from "../../../../../state/commands/scanning.ts";
 import { slotOf } from "../../../../../state/commands/slot.ts";
 import type { Keyspace, ScanPage } from "../../../../../state/keyspace/api.ts";
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
@@ -35,7 +36,7 @@ function withKeysIn(
   const found: Buffer[] = [];
   let cursor = 0n;
   let isDone = false;
-  const read = ({ directory }: Keyspace): ScanPage => directory.scan(0, cursor, pageKeys);
+  const read = ({ directory }: Keyspace): ScanPage => listedPage(directory, 0, cursor, pageKeys);
   const take = (page: ScanPage): void => {
     for (const key of page.keys)
       if (slotOf(key) === slot && user.allowsName(key)) found.push(Buffer.from(key));
