@@ -39,6 +39,26 @@ const rows = {
       "check the free space and the permissions of the state directory, and search the node's " +
       "log for earlier alarms",
   },
+  "audit-lines-deleted": {
+    severity: "warning",
+    area: "service",
+    endedBy: "time",
+    message:
+      "the audit log has deleted lines that are younger than 30 days, because it has filled its " +
+      "share of the volume, or the volume is almost full",
+    remedy:
+      "look for a client that floods the log, give --audit-log a larger volume, and set " +
+      "--audit-keep. If you forward the log, a short --audit-keep is enough",
+  },
+  "audit-rule-deleted": {
+    severity: "warning",
+    area: "service",
+    endedBy: "acknowledgement",
+    message: "an ACL command has ended an audit rule, so access to its keys is no longer recorded",
+    remedy:
+      "make your tool for ACL users leave the names that begin with audit: alone, and run " +
+      "`strongroom audit add` again. To end a rule on purpose, use `strongroom audit remove`",
+  },
   "backup-damaged": {
     severity: "critical",
     area: "backup",

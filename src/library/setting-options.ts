@@ -53,8 +53,8 @@ export interface LibrarySettings {
    */
   readonly auditLog?: string | undefined;
   /**
-   * Keep audit files at least this long, such as 400d, even if they exceed 80 MiB. In milliseconds,
-   * or a string such as `5m`. Default: none.
+   * Keep audit files at least this long, such as 400d, whatever their size. In milliseconds, or a
+   * string such as `5m`. Default: none.
    */
   readonly auditKeep?: number | string | undefined;
   /**

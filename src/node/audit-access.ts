@@ -75,6 +75,14 @@ export class NodeAccessSource implements AccessSource {
     return this.#cluster === null ? [own] : allNodesOf(this.#cluster).map(({ nodeId }) => nodeId);
   }
 
+  get hasRule(): boolean {
+    return this.#current().engine.users.auditRules.keys.length > 0;
+  }
+
+  deletedYoungLines(): void {
+    this.#current().node.alarm("audit-lines-deleted", "the log has reached its size limit");
+  }
+
   watch(changed: () => void): void {
     const userChanged = (name: string): void => {
       if (name.startsWith(rulePrefix)) changed();

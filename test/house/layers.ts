@@ -88,7 +88,7 @@ const orders: Readonly<Record<string, readonly (readonly string[])[]>> = {
     [""],
   ],
   "src/backup": [[""], ["read"], ["write"]],
-  "src/servers": [["redis", "sqs"], ["admin"], ["net", "peers"]],
+  "src/servers": [[""], ["redis", "sqs"], ["admin"], ["net", "peers"]],
   "src/servers/sqs": [["errors.ts"], ["protocol"], [""], ["actions"], ["service"]],
   "src/servers/redis": [[""], ["monitor", "config"], ["connection"], ["commands"], ["server"]],
 };

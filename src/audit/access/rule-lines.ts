@@ -23,6 +23,9 @@ export interface AccessSource {
   nodeIds(): readonly string[];
   /** Calls `changed` whenever a rule changes, before the next command runs. */
   watch(changed: () => void): void;
+  readonly hasRule: boolean;
+  /** Raises the alarm that the log has deleted recent lines to stay within its bound. */
+  deletedYoungLines(): void;
 }
 
 /** Rotation deletes old lines, so those about something that lasts are repeated this often. */

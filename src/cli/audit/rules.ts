@@ -77,8 +77,8 @@ export function addRules(audit: Command, context: CliContext): void {
     .summary("record who accesses these keys")
     .description(
       "Adds key patterns to the audit rules of all groups. From then on, every node records " +
-        "access to these keys. Give the nodes --audit-keep too, because a log keeps only 80 MiB " +
-        "by default.",
+        "access to these keys. Give the nodes --audit-keep too, because by default a log keeps " +
+        "at most a tenth of its volume.",
     )
     .addOption(new Option("--only <kind>", "record only this kind").choices(["reads", "writes"]))
     .addHelpText("after", "\nExample:\n  $ strongroom audit add 'customer:*' --users 'support-*'")

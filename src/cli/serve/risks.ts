@@ -288,11 +288,11 @@ function importRisks({ isImporting }: RiskFacts): Found {
       name: "unfinished-import",
       level: "serious",
       what:
-        "an import has not finished, so keys may be missing or be overwritten, and they neither " +
-        "expire nor are evicted",
+        "an import has not finished, so keys may be missing, and they neither expire nor are " +
+        "evicted. Unless the import merges, applications get LOADING",
       todo:
-        "before applications use this database, repeat `strongroom import` with --finish. If " +
-        "they already do, or the source is gone, use --without-source instead",
+        "repeat `strongroom import` with --finish. If the source is gone, or applications " +
+        "already use this database, use --without-source instead",
     },
   ];
 }
@@ -450,7 +450,7 @@ function auditRisks(settings: Settings, { hasAuditRules = false }: RiskFacts): F
       settings["audit-keep"] === undefined && {
         name: "short-audit-log",
         level: "serious",
-        what: "the audit log keeps only 80 MiB, which accesses to data can fill within minutes",
+        what: "the audit log keeps at most a tenth of its volume, however young its lines are",
         todo: "set --audit-keep, such as 400d, and put --audit-log on a volume of its own",
       },
   ];

@@ -27,6 +27,7 @@ import { Queue } from "../../state/commands/queues/queue.ts";
 import { rowsChanged } from "../../state/commands/server/change-rows.ts";
 import type { Database } from "../../state/keyspace/api.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
+import type { AccessAudit, Way } from "../access-audit.ts";
 import { noSuchQueue, SqsError } from "./errors.ts";
 import { isCorruption, needsLeader } from "./failures.ts";
 import type { Ids, SqsHost } from "./host.ts";
@@ -50,6 +51,7 @@ export interface Parts {
   /** False if this node is stopping or is not the leader, so that no receive may wait here. */
   readonly mayWait: () => boolean;
   readonly polling: Polling;
+  readonly access: AccessAudit;
   readonly host: SqsHost;
   readonly ids: Ids;
   /** Limits the memory for the messages in replies. */
@@ -96,7 +98,7 @@ const attemptsMax = 100;
 /** The parts of a request that actions need besides their parameters. */
 type Context = Pick<
   SqsAttempt,
-  "origin" | "region" | "account" | "isSecure" | "headers" | "waitedMs"
+  "from" | "origin" | "region" | "account" | "isSecure" | "headers" | "waitedMs"
 >;
 
 const withoutTls =
@@ -123,6 +125,8 @@ export class Call {
   private readonly permission: QueueAction;
   /** After the call's own write, this node's data is recent enough even if it no longer leads. */
   private hasWritten = false;
+  /** The queues whose access the audit log has recorded. A long poll checks its queue repeatedly. */
+  private readonly recorded: string[] = [];
 
   constructor(
     parts: Parts,
@@ -185,10 +189,26 @@ export class Call {
     return user.denial(accesses.get(permission) as CommandAccess, args, noDatabase) === null;
   }
 
-  /** @throws AccessDeniedException. */
+  private record(queue: string, permission: QueueAction, way: Way): void {
+    const { access, engine } = this.parts;
+    if (engine().users.auditRules.keys.length === 0) return;
+    if (way === "direct" && this.recorded.includes(queue)) return;
+    this.recorded.push(queue);
+    const who = {
+      userName: this.caller.user()?.name ?? "",
+      remoteHost: this.context.from,
+    };
+    const name = queueCommandName(this.permission);
+    const command = { name, access: accesses.get(permission) as CommandAccess, spec: null };
+    access.called(who, command, Args.of(queueKeyName(queue)), 0, way);
+  }
+
+  /** Checks the ACL rules, and records the access or its denial. @throws AccessDeniedException. */
   permit(queue: string | null, permission = this.permission): void {
     this.queue ??= queue;
-    if (this.may(queue, permission)) return;
+    const isPermitted = this.may(queue, permission);
+    if (queue !== null) this.record(queue, permission, isPermitted ? "direct" : "denied");
+    if (isPermitted) return;
     const pattern = queue === null ? "" : `~${queueKeyName(queue)} `;
     const rules = `${pattern}+${queueCommandName(permission)}`;
     throw this.denial(permission, `without the ACL rules ${rules}`);

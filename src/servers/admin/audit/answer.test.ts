@@ -2,10 +2,11 @@
 // Method: a real node in memory writes the log, which is then changed in each way.
 // @module-tag virtual-time
 import { gzipSync } from "node:zlib";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { AuditInquiry } from "../../../audit/access/answer.ts";
 import { withoutChain } from "../../../audit/chain.ts";
 import { fileBytesMax, oldFilesMax } from "../../../audit/volume.ts";
+import { eventsOf } from "../../../backup/write/testing/rig.ts";
 import { fresh } from "../../../node/testing/harness.ts";
 import { pause } from "../../../platform/testing/wait.ts";
 import { AuditedMachine, brief, kindsOf, path } from "./testing/machine.ts";
@@ -238,6 +239,7 @@ test("audit log: young files are kept, and a start without the option spares mos
   const { machine, sinceMs } = await afterRead(
     Object.assign(new AuditedMachine(), { keepMs: 60_000 }),
   );
+  machine.disk.capacityBytes = 30 * fileBytesMax;
   for (let n = 0; n < oldFilesMax + 2; n++) await rotate(machine);
   expect(oldFiles(machine)).toHaveLength(oldFilesMax + 2);
   const answer = await machine.who(key, sinceMs);
@@ -251,6 +253,33 @@ test("audit log: young files are kept, and a start without the option spares mos
   await rotate(machine);
   expect(oldFiles(machine)).toHaveLength(oldFilesMax);
   expect(kindsOf(await machine.who(key, sinceMs))).toEqual(["log-begins", "stopped", "stopped"]);
+});
+
+test("audit log: with a rule it takes a tenth of its volume, and reports what it deletes", {
+  tags: "slow",
+}, async () => {
+  const { machine, sinceMs } = await afterRead();
+  const { disk } = machine;
+  const deletions = () => eventsOf(machine.test).filter((one) => one === "audit-lines-deleted");
+  disk.capacityBytes = 70 * fileBytesMax;
+  for (let n = 0; n < 6; n++) await rotate(machine);
+  expect(brief((await machine.who(key, sinceMs)).accesses)).toEqual(["eve read get ok"]);
+  expect(deletions()).toEqual([]);
+  await rotate(machine);
+  expect([oldFiles(machine).length, deletions().length]).toEqual([6, 1]);
+  // The data now needs the room.
+  vi.spyOn(disk, "freeBytes").mockReturnValue(fileBytesMax);
+  await pause(31_000);
+  expect([oldFiles(machine).length, deletions().length]).toEqual([oldFilesMax, 2]);
+  expect(machine.log.measures.problem).toBeNull();
+});
+
+test("audit log: without a rule it keeps its usual size, and reports nothing", {
+  tags: "slow",
+}, async () => {
+  const machine = await new AuditedMachine().start();
+  for (let n = 0; n <= oldFilesMax; n++) await rotate(machine);
+  expect([oldFiles(machine).length, eventsOf(machine.test)]).toEqual([oldFilesMax, []]);
 });
 
 test("audit who: a node that has left is named, unless its log is given", async () => {

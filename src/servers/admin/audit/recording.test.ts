@@ -3,13 +3,15 @@
 // @module-tag virtual-time
 // @module-tag slow
 import { createHash } from "node:crypto";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { allowanceMax, exactRowsMax, tagsMax } from "../../../audit/access/rows.ts";
 import { hangMs } from "../../../audit/file.ts";
 import { fileBytesMax, oldFilesMax } from "../../../audit/volume.ts";
+import { eventsOf, replicaOf } from "../../../backup/write/testing/rig.ts";
 import { pause, until } from "../../../platform/testing/wait.ts";
 import { loadUsers } from "../../../stored-settings/startup/load.ts";
 import type { TableEntry } from "../../redis/context.ts";
+import { TestQueues, urlOf } from "../../sqs/testing/harness.ts";
 import { slowLog } from "../data/activity.ts";
 import { AuditedMachine, brief, kindsOf, path } from "./testing/machine.ts";
 
@@ -357,4 +359,63 @@ test("audit rules: an ACL file that omits them keeps them, unlike a real user", 
   expect(users.all.map(({ name }) => name)).toEqual(["audit:*", "default"]);
   expect(machine.warnings).toEqual([]);
   expect(kindsOf(await machine.who(key, Date.now()))).toEqual([]);
+});
+
+test.each([
+  ["ACL DELUSER audit:*", true],
+  ["ACL SETUSER audit:* reset", true],
+  ["ACL SETUSER audit:* on", true],
+  ["ACL SETUSER audit:* reset ~order:*", false],
+  ["ACL DELUSER audit:other", false],
+])("audit rules: an alarm reports that %s has ended one: %s", async (command, isRaised) => {
+  const machine = await audited();
+  await machine.run("tool", [command]);
+  await machine.addRule("order:*", { reads: false, writes: false }).catch(() => {});
+  expect(eventsOf(machine.test).includes("audit-rule-deleted")).toBe(isRaised);
+});
+
+const countsOf = ({ lines }: AuditedMachine): number[] =>
+  lines.filter(({ event }) => event === "access").map(({ count }) => count);
+
+test("audit: a transaction is recorded once, even if this node never applies it", async () => {
+  const machine = await audited();
+  const watcher = await machine.connect("watcher");
+  await machine.run("eve", ["PING"]);
+  await watcher.send([["WATCH", "other"]]);
+  await machine.run("ada", ["MULTI", `SET ${key} 1`, "DISCARD", "SET other 1"]);
+  await watcher.send([["MULTI"], ["SET", key, "1"], ["EXEC"]]);
+  await machine.run("bob", ["WATCH other", "MULTI", `INCR ${key}`, "EXEC"]);
+  const { log } = replicaOf(machine.test);
+  const append = log.append.bind(log);
+  const held = vi.spyOn(log, "append").mockImplementation((...call) => {
+    void pause(3000).then(() => append(...call));
+  });
+  const late = machine.run("eve", ["MULTI", `DEL ${key}`, "EXEC"]);
+  await until(() => held.mock.calls.length > 0);
+  const { accesses } = await machine.who(key);
+  expect(brief(accesses)).toEqual(["bob write incr ok", "eve write del ok"]);
+  expect(await machine.test.run("exists", key)).toBe(":1\r\n");
+  held.mockRestore();
+  await late;
+  await machine.who(key);
+  expect(countsOf(machine)).toEqual([1, 1]);
+});
+
+test("audit: a rule for sqs:NAME records who has used that queue", async () => {
+  const machine = await audited("sqs:orders");
+  const queues = new TestQueues().serve(machine.test, null, machine.log);
+  onTestFinished(() => queues.service.close());
+  for (const name of ["orders", "other"]) await queues.create(name);
+  await queues.send("other", "text");
+  await queues.receive("orders", { WaitTimeSeconds: 2 });
+  await machine.redis.users.set("default", ["-sqs|sendmessage"]);
+  await queues.ask("SendMessage", { QueueUrl: urlOf("orders"), MessageBody: "text" });
+  const { accesses } = await machine.who("sqs:orders");
+  expect(brief(accesses)).toEqual([
+    "default write sqs|createqueue ok",
+    "default write sqs|receivemessage ok",
+    "default write sqs|sendmessage denied",
+  ]);
+  expect(countsOf(machine)).toEqual([1, 1, 1]);
+  expect((await machine.who("sqs:other")).accesses).toEqual([]);
 });

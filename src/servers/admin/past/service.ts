@@ -15,7 +15,7 @@ import { RunCommandsRequestSchema } from "../../../proto/strongroom/admin/v1/dat
 import type * as proto from "../../../proto/strongroom/admin/v1/past_pb.ts";
 import { CommandAccess } from "../../../state/acl/access.ts";
 import { Args } from "../../../state/commands/args.ts";
-import { AccessAudit, type Way } from "../../redis/access-audit.ts";
+import { AccessAudit, type Way } from "../../access-audit.ts";
 import { callerKey } from "../auditing.ts";
 import type { AdminBackend } from "../backend.ts";
 import type { Sessions } from "../console/sessions.ts";

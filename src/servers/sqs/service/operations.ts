@@ -42,6 +42,7 @@ const shownBodyBytes = 64 << 10;
 const shownValueLength = 4096;
 /** The admin port accepts requests without TLS only from this machine. */
 const adminContext = {
+  from: "admin port",
   origin: "",
   region: "",
   account: "",

@@ -13,6 +13,7 @@ import type { CommandEngine } from "../../../replica/api/engine-api.ts";
 import type { ClusterMembership } from "../../../replica/api/peer-api.ts";
 import type { QueueCounters, QueueOperations } from "../../../replica/api/queue-api.ts";
 import { queueActions, queueCommandName } from "../../../state/acl/queue-actions.ts";
+import { AccessAudit } from "../../access-audit.ts";
 import { actions } from "../actions/index.ts";
 import { Call, type Caller, type Parts } from "../call.ts";
 import { noSuchAction, SqsError } from "../errors.ts";
@@ -80,7 +81,8 @@ export class SqsService {
     this.options = options;
     const mayWait = (): boolean => !this.isStopping && cluster?.peers.leads(queueGroup) !== false;
     const ids = new Ids(host.random);
-    this.parts = { engine, requireOpen, mayWait, polling, host, ids, limiter, counts };
+    const access = new AccessAudit(options.audit, current.users, host.clock);
+    this.parts = { engine, requireOpen, mayWait, polling, access, host, ids, limiter, counts };
     this.own = queueOperations(this.parts);
     this.operations = cluster === null ? this.own : forwardedOperations(cluster.peers);
     cluster?.peers.serve(this, queueCalls);

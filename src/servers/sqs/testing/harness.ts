@@ -3,7 +3,7 @@
  * @module
  */
 
-import type { AuditEvent } from "../../../audit/event.ts";
+import type { Audit, AuditEvent } from "../../../audit/event.ts";
 import { openTestNode, type TestNode } from "../../../node/testing/harness.ts";
 import { systemClock } from "../../../platform/process/clock.ts";
 import { MemoryDisk } from "../../../platform/testing/memory-disk.ts";
@@ -64,10 +64,10 @@ export class TestQueues {
   }
 
   /** Uses a node that is open already. */
-  serve(test: TestNode, cluster: SqsOptions["cluster"] = null): this {
+  serve(test: TestNode, cluster: SqsOptions["cluster"] = null, log?: Audit): this {
     this.test = test;
     const host = { ...nodeHost((error) => this.bugs.push(error)), clock: this.clock };
-    const audit = { note: (event: AuditEvent) => void this.audited.push(event) };
+    const audit = log ?? { note: (event: AuditEvent) => void this.audited.push(event) };
     this.service = new SqsService({ engine: this.test.node.engine, host, audit, cluster });
     return this;
   }

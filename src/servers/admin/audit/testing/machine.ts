@@ -11,7 +11,7 @@ import { AuditLog } from "../../../../audit/log.ts";
 import { auditOptions } from "../../../../audit/testing/options.ts";
 import type { Volume } from "../../../../audit/volume.ts";
 import type { StrongroomNode } from "../../../../node/open.ts";
-import { openTestNode } from "../../../../node/testing/harness.ts";
+import { openTestNode, type TestNode } from "../../../../node/testing/harness.ts";
 import { MemoryDisk } from "../../../../platform/testing/memory-disk.ts";
 import { pause } from "../../../../platform/testing/wait.ts";
 import { AuditService } from "../../../../proto/strongroom/admin/v1/audit_pb.ts";
@@ -36,6 +36,7 @@ export class AuditedMachine {
   keepMs: number | undefined;
   /** While it is set, the volume answers no call. */
   hang: PromiseWithResolvers<void> | null = null;
+  test!: TestNode;
   node!: StrongroomNode;
   log!: AuditLog;
   redis!: RedisServer;
@@ -44,7 +45,8 @@ export class AuditedMachine {
     const options = auditOptions(this.disk, path, this.keepMs);
     const narrowed = (count: number) => void this.warnings.push(count);
     const log = new AuditLog({ ...options, volume: this.hanging(options.volume), narrowed });
-    const { node } = await openTestNode(this.data);
+    this.test = await openTestNode(this.data);
+    const { node } = this.test;
     log.nodeId = node.status().nodeId;
     log.signWith(node.auditKeys());
     log.note({ event: "node", what: "start" });

@@ -3,9 +3,9 @@
  * number of users that existed.
  * @module
  */
-import { subjectOfChange } from "../../../audit.ts";
 import { awaitFollowers } from "../../../config/group.ts";
 import { adminFlags, command, forAllNodes } from "../../define.ts";
+import { reportChanges } from "./changes.ts";
 
 export const deluser = command({
   name: "deluser",
@@ -18,10 +18,11 @@ export const deluser = command({
   arguments: "username*",
   audited: () => null,
   answersLater: () => true,
-  run: async ({ server, client, args, reply, audit }) => {
+  run: async (call) => {
+    const { server, client, args, reply } = call;
     const names = Array.from({ length: args.count }, (_, n) => args.text(n));
     const changes = await server.users.delete(names);
-    audit?.about(changes.map(subjectOfChange));
+    reportChanges(call, changes);
     // A deleted user's connection is closed immediately.
     const isOwn = names.includes(client.session.user.name);
     if (!isOwn) await awaitFollowers(server);

@@ -4,9 +4,9 @@
  * @module
  */
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
-import { subjectOfChange } from "../../../audit.ts";
 import { awaitFollowers } from "../../../config/group.ts";
 import { adminFlags, command, forAllNodes } from "../../define.ts";
+import { reportChanges } from "./changes.ts";
 
 /**
  * Applying rules takes quadratic time in their number, and the work is repeated at every startup.
@@ -24,12 +24,13 @@ export const setuser = command({
   arguments: "username rule?*",
   audited: () => null,
   answersLater: () => true,
-  run: async ({ server, args, reply, audit }) => {
+  run: async (call) => {
+    const { server, args, reply } = call;
     const [name = "", ...rules] = Array.from({ length: args.count }, (_, n) => args.text(n));
     if (rules.reduce((sum, rule) => sum + rule.split(" ", rulesMax + 1).length, 0) > rulesMax)
       throw new CommandError(`ERR too many rules; give at most ${rulesMax} in one command`);
     const changes = await server.users.set(name, rules);
-    audit?.about(changes.map(subjectOfChange));
+    reportChanges(call, changes);
     await awaitFollowers(server);
     reply.ok();
   },

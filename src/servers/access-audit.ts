@@ -6,20 +6,20 @@
  * the right place only for denials, because it is skipped for some users and repeated for others.
  * @module
  */
-import type { AccessRow, Audit } from "../../audit/event.ts";
-import type { Clock } from "../../base/ports.ts";
-import { type CommandAccess, needOf, reads, writes } from "../../state/acl/access.ts";
-import { selects } from "../../state/acl/audit-rules.ts";
-import type { KeyPattern } from "../../state/acl/patterns.ts";
-import type { Args } from "../../state/commands/args.ts";
-import type { CommandSpec } from "../../state/commands/command.ts";
-import type { UserDirectory } from "../../stored-settings/users.ts";
+import type { AccessRow, Audit } from "../audit/event.ts";
+import type { Clock } from "../base/ports.ts";
+import { type CommandAccess, needOf, reads, writes } from "../state/acl/access.ts";
+import { selects } from "../state/acl/audit-rules.ts";
+import type { KeyPattern } from "../state/acl/patterns.ts";
+import type { Args } from "../state/commands/args.ts";
+import type { CommandSpec } from "../state/commands/command.ts";
+import type { UserDirectory } from "../stored-settings/users.ts";
 
 /** Whoever runs a command. */
 export interface Accessor {
   /** The name of the ACL user, one character per byte. */
   readonly userName: string;
-  /** An IP address, "unix" or "library". It never changes. */
+  /** An IP address, "unix", "library" or "admin port". It never changes. */
   readonly remoteHost: string;
 }
 
