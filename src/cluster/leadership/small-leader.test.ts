@@ -43,10 +43,21 @@ test("small leader: it evicts nothing while a larger node runs, and yields to it
   expect([cluster.group.leader?.self.nodeId, await sizeAt(a)]).toEqual(["a", keys]);
 });
 
-test("small leader: it evicts if no larger node runs", async () => {
+test("small leader: it evicts once the larger node has been down for ten minutes", async () => {
   const { a, small } = await withSmallNode();
   await a.node.close();
   await leaderOf([small]);
+  await pause(540_000);
+  expect(await sizeAt(small)).toBe(keys);
+  await pause(90_000);
+  expect(await sizeAt(small)).toBeLessThan(keys / 2);
+});
+
+test("small leader: it does not wait for a larger node that has been removed", async () => {
+  const { cluster, a, small } = await withSmallNode();
+  await a.node.close();
+  await leaderOf([small]);
+  await cluster.storage.connect(Date.now).forget("a");
   await pause(30_000);
   expect(await sizeAt(small)).toBeLessThan(keys / 2);
 });
