@@ -15,6 +15,8 @@ const closeMsMax = 1000;
 export interface SocketEvents {
   /** @param payload - Valid during the call. */
   frame(type: number, stream: number, payload: Buffer): void;
+  /** Called for all received bytes, even if they complete no frame. */
+  heard?(): void;
   /** Receives the errors of `frame`, and of bytes that are no frame. */
   failed(error: unknown): void;
   closed(): void;
@@ -54,6 +56,7 @@ export class LinkSocket {
     socket.setNoDelay(true);
     socket.on("data", (chunk: Buffer) => {
       this.silentChecks = 0;
+      this.events?.heard?.();
       this.bytes += chunk.length;
       if (this.received.push(chunk) === 1) setImmediate(this.deliver);
     });

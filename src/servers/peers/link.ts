@@ -15,6 +15,7 @@ import { keyAgeMsMax } from "../../platform/net/tls-policy.ts";
 import { decodeError, encodeError } from "./errors.ts";
 import { type FrameType, frameTypes } from "./frames.ts";
 import type { LinkSocket, SocketEvents } from "./link-socket.ts";
+import { SilenceWatch } from "./silence.ts";
 import { PeerStream, type StreamEvents, type StreamLink } from "./stream.ts";
 import type { PeerTls } from "./tls.ts";
 
@@ -75,6 +76,7 @@ export class PeerLink implements StreamLink {
   isExcused = (): boolean => false;
   /** Called while the session keys are due. It should lead to `resume`. */
   onDue = (): void => {};
+  readonly silence = new SilenceWatch(() => this.send(frameTypes.ping, 0));
   private readonly flush = (): void => {
     this.scheduled = false;
     if (!this.lost) this.output.writer.flush();
@@ -82,6 +84,7 @@ export class PeerLink implements StreamLink {
 
   private readonly events: SocketEvents = {
     frame: (type, id, payload) => this.frame(type, id, payload),
+    heard: () => this.silence.heard(),
     failed: (error) => this.refuse(error),
     closed: () => this.end(new StrongroomError("PEER_UNREACHABLE", "the connection was closed")),
   };
@@ -229,6 +232,7 @@ export class PeerLink implements StreamLink {
   private stop(): void {
     this.lost = true;
     clearInterval(this.timer);
+    this.silence.stop();
     this.onLost();
   }
 

@@ -7,6 +7,7 @@
 import { StrongroomError } from "../../base/errors.ts";
 import { decodeError, encodeError } from "./errors.ts";
 import { type FrameType, frameTypes } from "./frames.ts";
+import type { SilenceWatch, SilenceWatcher } from "./silence.ts";
 
 /** Bytes that may be in flight in each direction. One message may exceed it. */
 export const windowBytes = 256 * 1024;
@@ -30,6 +31,7 @@ export interface StreamLink {
   forget(stream: number): void;
   /** See `PeerStream.awaitsLink`. */
   defers?(stream: number): boolean;
+  readonly silence?: Pick<SilenceWatch, "add">;
 }
 
 const nothing = Buffer.alloc(0);
@@ -61,6 +63,11 @@ export class PeerStream {
    */
   awaitsLink(): boolean {
     return this.link.defers?.(this.id) === true;
+  }
+
+  /** Tells the watcher if the other node falls silent, long before the link ends. */
+  watchSilence(watcher: SilenceWatcher): void {
+    if (this.open) this.link.silence?.add(watcher);
   }
 
   /** Sends the parts as one message. Long parts must not be modified afterwards. */

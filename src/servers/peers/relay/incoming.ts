@@ -16,6 +16,7 @@ import type { Transport } from "../../redis/connection-api.ts";
 import { addRelayed, applySession } from "../../redis/server/leadership.ts";
 import type { RedisServer } from "../../redis/server/server.ts";
 import type { Service } from "../services.ts";
+import type { SilenceWatcher } from "../silence.ts";
 import type { PeerStream, StreamEvents } from "../stream.ts";
 import {
   changedHead,
@@ -37,7 +38,7 @@ import { Pieces } from "./pieces.ts";
  */
 const changesBytesMax = 1 << 20;
 
-class IncomingRelay implements Transport, StreamEvents {
+class IncomingRelay implements Transport, StreamEvents, SilenceWatcher {
   readonly relayed = true;
   readonly origin: RelayedSession["origin"];
   readonly address: string;
@@ -122,6 +123,22 @@ class IncomingRelay implements Transport, StreamEvents {
     if (this.isDraining && unfinished === null) return;
     this.isDraining = true;
     this.stream.send(encodeDrain(unfinished));
+  }
+
+  parked(): void {
+    if (this.isAtRisk) this.stream.watchSilence(this);
+  }
+
+  /** True while a push would remove an element for the client, which a dead node would lose. */
+  get isAtRisk(): boolean {
+    const { connection, server } = this;
+    const waits = connection.blocked && server.engine.blocked.commandOf(connection)?.spec.waits;
+    return Boolean(waits && waits.type !== "stream" && waits.target === undefined);
+  }
+
+  /** Hands the command back, so that the client's node sends it again if it is still running. */
+  silent(): void {
+    this.connection.unblock("moved");
   }
 
   private report(): void {

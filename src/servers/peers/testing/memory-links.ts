@@ -7,6 +7,7 @@ import { StrongroomError } from "../../../base/errors.ts";
 import type { PeerLink } from "../link.ts";
 import type { PeerConnections } from "../network.ts";
 import type { Service } from "../services.ts";
+import { SilenceWatch } from "../silence.ts";
 import { PeerStream, type StreamEvents } from "../stream.ts";
 
 const silenceMsMax = 4000;
@@ -19,6 +20,7 @@ class MemoryLink {
   private frames: (() => void)[] = [];
   private silentMs = 0;
   private isLost = false;
+  private readonly silence = new SilenceWatch(() => this.push(() => {}));
 
   constructor(all: MemoryLinks, from: string, to: string) {
     this.all = all;
@@ -31,7 +33,8 @@ class MemoryLink {
         const bytes = Buffer.concat(parts);
         this.push(() => this.streams.has(other()) && other().receive(type, bytes));
       };
-      const stream = new PeerStream({ send, forget: () => void this.streams.delete(stream) }, 1);
+      const forget = (): void => void this.streams.delete(stream);
+      const stream: PeerStream = new PeerStream({ send, forget, silence: this.silence }, 1);
       this.streams.add(stream);
       return stream;
     };
@@ -59,6 +62,7 @@ class MemoryLink {
       if (!this.isLost) setTimeout(this.pass, 20);
       return;
     }
+    this.silence.heard();
     for (const frame of this.frames.splice(0)) if (!this.isLost) frame();
   };
 
@@ -69,6 +73,7 @@ class MemoryLink {
 
   end(): void {
     this.isLost = true;
+    this.silence.stop();
     this.all.links.delete(this.ends.join());
     for (const stream of [...this.streams]) stream.end(lost);
   }

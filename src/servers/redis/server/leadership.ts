@@ -14,6 +14,9 @@ import type { Transport } from "../connection-api.ts";
 import type { ServerContext, TrackingTable } from "../context.ts";
 import type { Host } from "../host.ts";
 
+/** After a pause of this process, timers run before the replies that have arrived are read. */
+const unreadReplyMs = 200;
+
 /** The parts of the server that depend on the leader. */
 interface LedServer extends ServerContext {
   relays: boolean;
@@ -81,11 +84,17 @@ function dropLocalCache({ tracking }: ServerContext, client: Connection): void {
 /** A blocked, tracking or subscribed client takes silence to mean that nothing has happened. */
 function closeIfWaiting(server: ServerContext, client: Connection): void {
   const { session } = client;
+  const close = (): void => {
+    server.host.disconnected(client.address, "this node is cut off from its group");
+    client.flush();
+    client.kill();
+  };
   const isListening = subscriptions(session) > 0 && !isSentinelListener(session);
-  if (!isListening && session.tracking === null && !client.awaitsElement) return;
-  server.host.disconnected(client.address, "this node is cut off from its group");
-  client.flush();
-  client.kill();
+  if (isListening || session.tracking !== null) close();
+  else if (client.awaitsElement)
+    server.host.later(unreadReplyMs, () => {
+      if (!client.closed && client.awaitsElement && server.cluster?.view.isCutOff) close();
+    });
 }
 
 function drainRelay({ transport }: Connection): void {
