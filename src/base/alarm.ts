@@ -595,6 +595,15 @@ const rows = {
     message: "the scrubber cannot read the store, or cannot record its position",
     remedy: "check the disks of the data directory and the state directory",
   },
+  "search-document-incomplete": {
+    severity: "warning",
+    area: "service",
+    endedBy: "cause",
+    message: "a document is too large to be indexed completely, so searches may miss it",
+    remedy:
+      "FT.INFO names the latest one under Index Errors. Split the document, or raise " +
+      "`search-bytes-max`; see docs/search.md",
+  },
   "search-index-discarded": {
     severity: "critical",
     area: "service",

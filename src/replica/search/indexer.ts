@@ -21,7 +21,7 @@ import type { ActivityFile, Crash } from "../api/activity-file.ts";
 import { DefinitionMemory } from "./definition-memory.ts";
 import { FairQueue } from "./fair-queue.ts";
 import { type DeferredKeys, LocalIndex, noteUnits, passLength } from "./local-index.ts";
-import { indexToCompact, indexToDiscard, isNearLimit } from "./memory-policy.ts";
+import { indexToCompact, indexToDiscard, isNearLimit, textBytesFor } from "./memory-policy.ts";
 import { PrefixTable } from "./prefix-table.ts";
 import { StoredDocuments, type StoredDocumentsDeps } from "./stored-documents.ts";
 import { crashesOf, suspensionAfter, suspensionForCost, waitsForOthers } from "./suspension.ts";
@@ -177,6 +177,7 @@ export class Indexer implements ChangeObserver {
       const fits = mayFit && this.definitionMemory.fits(local.name);
       const isInvalid = isAllStale || local.isStale || (mayFit && !fits);
       if (local.index === null ? fits : isInvalid) this.restart(local);
+      local.index?.setTextBytesMax(textBytesFor(settings.searchBytesMax));
       const isErased = seen.erasures !== databases.erasures.version;
       local.cursors.closeExpired(isErased ? Infinity : databases.nowMs);
     }
@@ -278,6 +279,7 @@ export class Indexer implements ChangeObserver {
       this.discardExcess();
       if (local.index !== index) throw new StrongroomError("SEARCH_INDEX_DISCARDED");
     };
+    index.setTextBytesMax(textBytesFor(this.deps.settings.searchBytesMax));
     local.restart(index);
     this.budget.charge(schema.fields.length * fieldUnits);
   }
@@ -333,7 +335,7 @@ export class Indexer implements ChangeObserver {
   }
 
   /**
-   * A document that is split in slices holds up to 25 MB of heap, so there is only one at a time.
+   * A document that is split in slices holds ten times its size in the heap, so there is only one at a time.
    * The indexes that might begin another wait for it, and keep their places in the queue.
    */
   private nextOf(due: readonly LocalIndex[]): LocalIndex {
@@ -365,12 +367,15 @@ export class Indexer implements ChangeObserver {
   private indexBacklog(local: LocalIndex, index: SearchIndex): void {
     const { budget, documents } = this;
     const end = budget.used + turnUnits;
+    const wasComplete = index.incomplete.size === 0;
     local.behindSinceMs ??= this.deps.clock.monotonicMs();
     if (local.backlogLength === 0) budget.charge(local.noteDeferred(turnUnits / 4));
     while (local.backlogLength > 0 && budget.used < end) {
       local.documentUnits = index.indexNext(documents);
       budget.charge(local.documentUnits);
     }
+    if (wasComplete && index.incomplete.size > 0)
+      this.deps.alarm("search-document-incomplete", `the limit is ${index.textBytesMax} bytes`);
     const suspension = suspensionForCost(local, index);
     if (suspension !== null) this.suspend(local, suspension);
   }

@@ -170,20 +170,19 @@ test("limits: after a restart, an oversized index does not displace an older one
   expect(await client.keys("recent", "*")).toMatch(/SEARCH_INDEX_DISCARDED/);
 });
 
-test("limits: a document with too much data or a wrong value fails alone", async () => {
+test("limits: a document with a wrong value fails alone, and raises no alarm", async () => {
   const { client } = await openSearchNode({ valueBytesMax: 8 * mebibyte });
   await client.setUp(
-    "FT.CREATE i SCHEMA a TEXT b TEXT n NUMERIC p GEO",
-    ["HSET", "large", "a", "x".repeat(600_000), "b", "y".repeat(600_000)],
-    ["HSET", "unindexed", "c", "x".repeat(2 * mebibyte)],
+    "FT.CREATE i SCHEMA a TEXT b TEXT NOINDEX n NUMERIC p GEO",
+    ["HSET", "unindexed", "b", "x".repeat(2 * mebibyte), "c", "x".repeat(2 * mebibyte)],
     "HSET number n 12abc",
     "HSET point p 200,0",
-    ["HSET", "varied", "a", times(70_000, (n) => n.toString(36)).join(" ")],
   );
   expect(await client.keys("i", "*")).toEqual(["unindexed"]);
-  expect((await client.info("i")).hash_indexing_failures).toBe(4);
+  expect((await client.info("i")).hash_indexing_failures).toBe(2);
   await client.send("HSET number n 12");
-  expect(await client.info("i")).toMatchObject({ num_docs: 2, hash_indexing_failures: 3 });
+  expect(await client.info("i")).toMatchObject({ num_docs: 2, hash_indexing_failures: 1 });
+  expect(client.node.alarms).toEqual([]);
 });
 
 test("limits: a log entry does not copy all its keys into each of many indexes", async () => {

@@ -1,14 +1,17 @@
-// Goal: a text of the maximum size is indexed in any script, in slices, and one at a time.
+// Goal: a long text is indexed in any script, in slices, and one at a time. One that is too long
+// is still found by its other fields, and reported.
 // Method: a node in memory, on which the tests observe the steps of the indexes.
 // @module-tag slow
 // @module-tag virtual-time
 import { expect, onTestFinished, test, vi } from "vitest";
 import { until } from "../../platform/testing/wait.ts";
-import { indexedBytesMax, VectorArena } from "../../state/search/documents/field-values.ts";
+import { indexedBytesMin, VectorArena } from "../../state/search/documents/field-values.ts";
 import { SearchIndex } from "../../state/search/index/search-index.ts";
 import { float32 } from "./testing/client.ts";
 import { openSearchNode } from "./testing/rig.ts";
 
+/** Leaves the least room for a document. */
+const searchBytesMax = 64 << 20;
 const sentence = "今天北京的天气很好";
 const longText = sentence.repeat(2000);
 
@@ -24,7 +27,7 @@ function afterEachStep(observe: (index: SearchIndex, units: number) => void): vo
 }
 
 async function openWith(...lines: string[]) {
-  const { client, replica } = await openSearchNode();
+  const { client, replica } = await openSearchNode({ valueBytesMax: 8 << 20, searchBytesMax });
   await client.setUp(...lines);
   await until(() => replica().search.metrics().ready === lines.length);
   return { client, indexed: () => until(() => replica().search.metrics().backlog === 0) };
@@ -37,18 +40,73 @@ test.for([
   const { client, indexed } = await openWith("FT.CREATE i SCHEMA t TEXT");
   const steps: number[] = [];
   afterEachStep((_, units) => steps.push(units));
-  const text = filler.repeat(indexedBytesMax / Buffer.byteLength(filler) - 1) + word;
+  const text = filler.repeat(indexedBytesMin / Buffer.byteLength(filler) - 1) + word;
   await client.setUp(["HSET", "k", "t", text]);
   await indexed();
   expect(await client.keys("i", word)).toEqual(["k"]);
   expect(Math.max(...steps)).toBeLessThan(20_000_000);
 });
 
-test("long texts: too many different words are a failure in any script", async () => {
-  const { client, indexed } = await openWith("FT.CREATE i SCHEMA t TEXT");
-  await client.setUp(["HSET", "k", "t", `é ${Array.from({ length: 70_000 }, (_, n) => n)}`]);
+const numbered = (count: number, separator = " "): string =>
+  Array.from({ length: count }, (_, n) => `w${n}`).join(separator);
+
+test("long texts: many different words are added, replaced and removed in short steps", async () => {
+  const { client, indexed } = await openWith("FT.CREATE i SCHEMA t TEXT g TAG");
+  client.node.node.engine.settings.set("search-bytes-max", String(2 ** 30));
+  const steps: number[] = [];
+  afterEachStep((_, units) => steps.push(units));
+  await client.setUp(["HSET", "k", "t", numbered(200_000), "g", numbered(80_000, ",")]);
   await indexed();
-  expect(await client.info("i")).toMatchObject({ num_docs: 0, hash_indexing_failures: 1 });
+  for (const query of ["w0", '"w199998 w199999"', "@g:{w79999}"])
+    expect(await client.keys("i", query), query).toEqual(["k"]);
+  expect(await client.info("i")).toMatchObject({ num_terms: 200_000, hash_indexing_failures: 0 });
+  await client.setUp("HSET k t other");
+  expect([await client.keys("i", "w7"), await client.keys("i", "other")]).toEqual([[], ["k"]]);
+  await client.setUp("DEL k");
+  await indexed();
+  expect(await client.info("i")).toMatchObject({ num_docs: 0, num_records: 0 });
+  expect(Math.max(...steps)).toBeLessThan(25_000_000);
+  expect(client.node.alarms).toEqual([]);
+});
+
+test.for([
+  ["HASH", "bytes", `first ${"filler ".repeat(200_000)}last`],
+  ["HASH", "words", `first ${numbered(100_000)} last`],
+  ["JSON", "bytes", `first ${"filler ".repeat(200_000)}last`],
+])("long texts: a %s with too many %s is indexed in part", async ([type, , text]) => {
+  const path = (name: string) => (type === "JSON" ? `$.${name} AS ${name}` : name);
+  const { client, indexed } = await openWith(
+    `FT.CREATE i ON ${type} SCHEMA ${path("t")} TEXT ${path("g")} TAG ${path("u")} TEXT`,
+  );
+  const fields = { t: text, g: "ada", u: "title" };
+  await client.setUp(
+    type === "JSON"
+      ? ["JSON.SET", "k", "$", JSON.stringify(fields)]
+      : ["HSET", "k", ...Object.entries(fields).flat()],
+  );
+  await indexed();
+  for (const query of ["first", "@g:{ada}", "title"])
+    expect(await client.keys("i", query), query).toEqual(["k"]);
+  for (const query of ["last", "fil|fill|fille"]) expect(await client.keys("i", query)).toEqual([]);
+  expect(await client.info("i")).toMatchObject({ num_docs: 1, hash_indexing_failures: 1 });
+  expect(client.node.alarms).toEqual([expect.stringMatching(/^search-document-incomplete/)]);
+  client.node.node.engine.settings.set("search-bytes-max", String(2 ** 30));
+  expect(await client.keys("i", "last")).toEqual(["k"]);
+  expect((await client.info("i")).hash_indexing_failures).toBe(0);
+});
+
+test("long texts: a key that returns while its document is being removed is indexed", async () => {
+  const { client, indexed } = await openWith("FT.CREATE i SCHEMA t TEXT");
+  await client.setUp(["HSET", "k", "t", numbered(60_000)]);
+  await indexed();
+  let isRemoving = false;
+  afterEachStep(({ isSplitting }) => {
+    isRemoving ||= isSplitting;
+  });
+  await client.setUp("DEL k");
+  await until(() => isRemoving);
+  await client.setUp("HSET k t again");
+  expect([await client.keys("i", "again"), await client.keys("i", "w7")]).toEqual([["k"], []]);
 });
 
 test("long texts: a document that changes between two slices is read again", async () => {

@@ -4,6 +4,7 @@
  * only then an existing index.
  * @module
  */
+import { indexedBytesMin } from "../../state/search/documents/field-values.ts";
 import type { LocalIndex } from "./local-index.ts";
 
 /** The fraction of the limit above which a new index is given up, and writes are refused. */
@@ -19,6 +20,18 @@ const cursorsShare = 1 - writesShare;
  */
 const unusedShareMax = 1 / 4;
 const unusedBytesMin = 16 << 20;
+
+/** The words of one document can take eight times its size, which must fit above `writesShare`. */
+const documentShare = (1 - writesShare) / 8;
+const documentBytesMax = 8 << 20;
+
+/** How much of one document's text is indexed. */
+export function textBytesFor(bytesMax: number): number {
+  return Math.max(
+    indexedBytesMin,
+    Math.min(documentBytesMax, Math.round(bytesMax * documentShare)),
+  );
+}
 
 type Indexes = readonly LocalIndex[];
 

@@ -265,7 +265,8 @@ export class SearchService implements SearchContext {
   }
 
   private park(wait: DiskWait, mayResume: () => boolean): boolean {
-    const isWaiting = this.waiting.add(wait, mayResume);
+    const hasLongDocument = this.indexer.all.some((one) => one.isBuilt && one.index?.isCostly);
+    const isWaiting = this.waiting.add(wait, mayResume, hasLongDocument);
     if (isWaiting) this.job.tick();
     return isWaiting;
   }
@@ -416,6 +417,7 @@ export class SearchService implements SearchContext {
       discarded: sum(({ index, suspension }) => index === null && suspension === null),
       suspended: sum(({ suspension }) => suspension !== null),
       documents: sum(({ index }) => index?.documents.count),
+      incomplete: sum(({ index }) => index?.incomplete.size),
       failures: sum(({ index }) => index?.failureCount),
       backlog: sum(({ backlogLength }) => backlogLength),
       cursors: sum(({ cursors }) => cursors.size),

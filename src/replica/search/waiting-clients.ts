@@ -9,6 +9,8 @@ import type { DiskWait } from "../api/disk-wait.ts";
 
 /** The longest that one command waits, over all its attempts. */
 const waitMsMax = 5000;
+/** The same while a long document is indexed, because one upload must not make commands fail. */
+const longWaitMsMax = 30_000;
 
 interface Waiter {
   readonly wait: DiskWait;
@@ -35,9 +37,10 @@ export class WaitingClients {
   }
 
   /** Makes a client wait. @returns false if its command has already waited too long. */
-  add(wait: DiskWait, mayResume: () => boolean): boolean {
+  add(wait: DiskWait, mayResume: () => boolean, isLong: boolean): boolean {
     const nowMs = this.clock.monotonicMs();
-    const deadlineMs = this.repeated?.wait === wait ? this.repeated.deadlineMs : nowMs + waitMsMax;
+    const firstMs = nowMs + (isLong ? longWaitMsMax : waitMsMax);
+    const deadlineMs = this.repeated?.wait === wait ? this.repeated.deadlineMs : firstMs;
     if (deadlineMs <= nowMs) return false;
     const waiter = { wait, mayResume, deadlineMs, timer: new AbortController() };
     this.waiters.add(waiter);

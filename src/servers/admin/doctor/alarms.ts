@@ -122,6 +122,7 @@ function corruptionProblems({ node }: Facts): Found {
 function searchProblems({ node: { search } }: Facts): Found {
   return [
     search.discarded > 0 && problemFor("search-index-discarded"),
+    search.incomplete > 0 && problemFor("search-document-incomplete"),
     search.suspended > 0 && problemFor("search-index-suspended"),
     search.bytes > searchMemoryShareMax * search.bytesMax && {
       what:

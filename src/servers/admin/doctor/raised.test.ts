@@ -63,6 +63,7 @@ const causes: Partial<Record<AlarmEvent, Cause>> = {
   "kek-wraps-missing": keks((own) => [own, { ...own, id: "test:new" }]),
   "machine-slow": status({ cluster: { speed: { address: "a:1", slowness: "its disk" } } }),
   "registration-waits": incapable,
+  "search-document-incomplete": node(({ search }) => ({ search: { ...search, incomplete: 1 } })),
   "search-index-discarded": node(({ search }) => ({ search: { ...search, discarded: 1 } })),
   "search-index-suspended": node(({ search }) => ({ search: { ...search, suspended: 1 } })),
   "store-corrupted": node(() => ({ corruption: [error.message] })),

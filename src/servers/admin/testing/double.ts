@@ -169,6 +169,7 @@ export class NodeDouble implements AdminBackend, KeyOperations {
         building: 0,
         discarded: 0,
         suspended: 0,
+        incomplete: 0,
         documents: 3,
         failures: 1,
         backlog: 0,

@@ -52,8 +52,13 @@ export function writeProperties(reply: Reply, properties: Page["rows"][number]):
   }
 }
 
-function writePage(reply: Reply, { total, rows }: Pick<Page, "total" | "rows">): void {
-  replyWithResults(reply, { total, rows: rows.length, resp2Length: rows.length }, () => {
+function writePage(
+  reply: Reply,
+  { total, rows }: Pick<Page, "total" | "rows">,
+  warnings: readonly string[] = [],
+): void {
+  const size = { total, rows: rows.length, resp2Length: rows.length };
+  replyWithResults(reply, size, warnings, () => {
     for (const row of rows)
       replyWithRow(reply, [["extra_attributes", () => writeProperties(reply, row)]]);
   });
@@ -109,7 +114,7 @@ function answer(
     cursor === null ? pipeline.read(Infinity) : nextPage(call, index, pipeline, cursor.count),
   );
   if (cursor !== null) reply.array(2);
-  writePage(reply, page);
+  writePage(reply, page, call.warnings);
   if (cursor === null) return;
   if (page.isLast) {
     reply.integer(0);

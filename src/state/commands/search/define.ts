@@ -34,6 +34,7 @@ import { ArgumentReader } from "./arguments.ts";
 /** A unit of work takes about 5 ns. */
 export const unitsPerMs = 200_000;
 const argumentOverheadBytes = 64;
+const incompleteWarning = "Some documents are too large to be indexed completely; see FT.INFO";
 
 /** The words of Redis 8.8. Errors add those of an earlier Redis, for older libraries. */
 export const notFoundText = (name: string): string =>
@@ -59,6 +60,8 @@ export class SearchCall {
   readonly catalog: IndexCatalog;
   /** Null unless the call computes this group's part for a node that has asked for it. */
   readonly scope: PartScope | null;
+  /** For the reply in RESP3. */
+  warnings: readonly string[] = [];
   private readonly spec: CommandSpec;
   private readonly args: Args;
 
@@ -100,6 +103,7 @@ export class SearchCall {
   /** Like `handle.open`, but hides the documents in slots that the group does not own. */
   open(handle: IndexHandle): IndexView {
     const view = handle.open();
+    if (view.index.incomplete.size > 0) this.warnings = [incompleteWarning];
     view.ownedSlots = this.scope?.ownedSlots ?? null;
     return view;
   }

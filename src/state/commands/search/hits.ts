@@ -184,11 +184,12 @@ export function replyWithHits<Row>(
   options: SearchOptions,
   { total, page }: { readonly total: number; readonly page: readonly Row[] },
   load: (row: Row) => Hit,
+  warnings: readonly string[] = [],
 ): void {
   const { flags } = options;
   const elements = 1 + flags.size + (flags.has("NOCONTENT") ? -1 : 1);
   const size = { total, rows: page.length, resp2Length: page.length * elements };
-  replyWithResults(reply, size, () => {
+  replyWithResults(reply, size, warnings, () => {
     for (const row of page) writeHit(reply, load(row), options);
   });
 }

@@ -22,6 +22,7 @@ import { quote } from "../../search/text/scanner.ts";
 import { openCursor, writeProperties } from "./aggregate.ts";
 import { defineSearchCommand, type SearchCall, unitsPerMs } from "./define.ts";
 import { HybridOptions, internalName, scoreName } from "./hybrid-syntax.ts";
+import { replyWithWarnings } from "./query-request.ts";
 
 /** The heap memory of an attribute of a candidate, without its bytes. */
 const attributeBytes = 32;
@@ -145,7 +146,7 @@ function answer(call: SearchCall, options: HybridOptions, gather: () => Candidat
   for (const row of rows)
     writeProperties(reply, showsScore ? row : row.filter(([name]) => name !== scoreName));
   reply.simple("warnings");
-  reply.array(0);
+  replyWithWarnings(reply, call.warnings);
   // Like the time limit, this is estimated from the work.
   reply.simple("execution_time");
   reply.double(call.context.keyspace.budget.used / unitsPerMs);

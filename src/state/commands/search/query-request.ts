@@ -176,6 +176,7 @@ export function parseScorer(reader: ArgumentReader): Scorer {
 export function replyWithResults(
   reply: Reply,
   size: { readonly total: number; readonly rows: number; readonly resp2Length: number },
+  warnings: readonly string[],
   writeRows: () => void,
 ): void {
   if (!reply.resp3) {
@@ -195,7 +196,12 @@ export function replyWithResults(
   reply.array(size.rows);
   writeRows();
   reply.simple("warning");
-  reply.array(0);
+  replyWithWarnings(reply, warnings);
+}
+
+export function replyWithWarnings(reply: Reply, warnings: readonly string[]): void {
+  reply.array(warnings.length);
+  for (const text of warnings) reply.simple(text);
 }
 
 /** Writes one row from its parts. They are a map in RESP3, and have no names in RESP2. */

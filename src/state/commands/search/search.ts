@@ -41,7 +41,13 @@ export const ftSearch = defineSearchCommand({
     call.withinTimeout(request.timeoutMs, () => {
       const hits = new HitLoader(results, options, request.dialectIn(call) >= 3);
       hits.prefetch(page);
-      replyWithHits(reply, options, { total: results.docs.length, page }, (doc) => hits.load(doc));
+      replyWithHits(
+        reply,
+        options,
+        { total: results.docs.length, page },
+        (doc) => hits.load(doc),
+        call.warnings,
+      );
     });
   },
   part: (call, options, out) => writeRanking(call, options, prepare(call, options), out),

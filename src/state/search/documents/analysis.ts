@@ -9,21 +9,19 @@ import { isTrue, type Operand } from "../expressions/values.ts";
 import { type Field, hasFlag, type Location, type Schema } from "../schema/schema.ts";
 import { type Language, languageNamed } from "../text/languages.ts";
 import { parseNumber, parsePoint } from "../text/numbers.ts";
-import { toLowerCase, trimSpaces } from "../text/tokenizer.ts";
 import { type StoredDocument, valueAt } from "./document.ts";
 
 import {
   hasMatch,
-  indexedBytesMax,
+  indexedBytesMin,
   invalidValue,
   textsOf,
-  tooLarge,
   VectorArena,
   vectorsOf,
 } from "./field-values.ts";
-
 import { loadValue } from "./loading.ts";
-import { unitsOfTerms, WordSplitter } from "./words.ts";
+import { Room } from "./room.ts";
+import { WordSplitter } from "./words.ts";
 
 /** The analyzed values of one field. Only the members for the field's type are present. */
 export interface AnalyzedField {
@@ -43,39 +41,25 @@ export interface AnalyzedField {
 
 export interface AnalyzedDocument {
   /** By position in the schema. Null for a field that the document does not have. */
-  readonly fields: readonly (AnalyzedField | null)[];
+  readonly fields: (AnalyzedField | null)[];
   readonly score: number;
-  /** The TEXT fields are incomplete until it has finished. */
+  /** The TEXT and TAG fields are incomplete until it has finished. */
   readonly splitter: WordSplitter;
+  /** If one of them is exceeded afterwards, a part of the document is missing. */
+  readonly rooms: readonly Room[];
 }
 
-/** Returns an analysis that remains valid while other documents are read. */
-export function withOwnVectors(analyzed: AnalyzedDocument): AnalyzedDocument {
-  const fields = analyzed.fields.map((field) =>
-    field?.vectors ? { vectors: field.vectors.map((vector) => vector.slice()) } : field,
-  );
-  return { ...analyzed, fields };
+/** Makes an analysis remain valid while other documents are read. */
+export function copyVectors({ fields }: AnalyzedDocument): void {
+  for (const [n, field] of fields.entries())
+    if (field?.vectors) fields[n] = { vectors: field.vectors.map((vector) => vector.slice()) };
 }
 
-/** The cost of tokenizing and indexing one byte of text, and one element of a vector. */
-const textByteUnits = 12;
+/** The cost of parsing and indexing one byte of a number, and one element of a vector. */
+const numberByteUnits = 12;
 const elementUnits = 3;
-
-/** The term under which a tag is indexed and searched. */
-export function tagTerm(field: Field, tag: string): string {
-  return hasFlag(field, "CASESENSITIVE") ? tag : toLowerCase(tag);
-}
-
-function tagsOf(field: Field, texts: readonly string[]): string[] {
-  const { separator } = field;
-  const terms: string[] = [];
-  for (const text of texts)
-    for (const part of separator && text.includes(separator) ? text.split(separator) : [text]) {
-      const tag = separator ? trimSpaces(part) : part;
-      if (tag !== "" || hasFlag(field, "INDEXEMPTY")) terms.push(tagTerm(field, tag));
-    }
-  return terms;
-}
+/** The room for text has one different word for this many bytes. */
+const bytesPerTerm = 16;
 
 function numbersOf(field: Field, texts: readonly string[]): number[] {
   const all: number[] = [];
@@ -88,28 +72,29 @@ function numbersOf(field: Field, texts: readonly string[]): number[] {
   return all;
 }
 
+const hasNumbers = ({ type }: Field): boolean => type === "NUMERIC" || type === "GEO";
+
 function analyzeTexts(
   field: Field,
   texts: readonly string[],
   splitter: WordSplitter,
   budget: Budget,
 ): AnalyzedField {
-  if (field.type === "NUMERIC" || field.type === "GEO") return { numbers: numbersOf(field, texts) };
-  if (hasFlag(field, "NOINDEX")) return { terms: [], original: texts[0] };
-  if (field.type === "TEXT") return splitter.add(field, texts);
-  const terms = tagsOf(field, texts);
-  budget.pay(unitsOfTerms(terms));
-  return { terms, original: texts[0] };
+  if (hasNumbers(field)) {
+    for (const text of texts) budget.pay(text.length * numberByteUnits);
+    return { numbers: numbersOf(field, texts) };
+  }
+  return hasFlag(field, "NOINDEX") ? { terms: [], original: texts[0] } : splitter.add(field, texts);
 }
 
+/** Only a short value is of use, so a long one is cut. */
 function textAt(
   document: StoredDocument,
   location: Location | null,
   budget: Budget,
 ): string | null {
   const value = location === null ? null : valueAt(document, location, budget);
-  if (value !== null && value.length > indexedBytesMax) throw tooLarge();
-  return value?.toString("latin1") ?? null;
+  return value?.toString("latin1", 0, indexedBytesMin) ?? null;
 }
 
 function passesFilter(schema: Schema, key: Buffer, document: StoredDocument, budget: Budget) {
@@ -118,14 +103,13 @@ function passesFilter(schema: Schema, key: Buffer, document: StoredDocument, bud
     const location = schema.locationOf(name, budget);
     const source = location && { location, field: schema.field(name), allMatches: false };
     const value = (source && loadValue(document, source, budget))?.value;
-    if (!Buffer.isBuffer(value)) return value;
-    if (value.length > indexedBytesMax) throw tooLarge();
-    return value.toString("latin1");
+    return Buffer.isBuffer(value) ? value.toString("latin1") : value;
   };
   return schema.filter === null || isTrue(schema.filter.evaluate({ budget, get }));
 }
 
 /**
+ * @param textBytesMax - The room for the values of TEXT and TAG fields.
  * @returns null if the index's FILTER excludes the document.
  * @throws CommandError if the document cannot be indexed, which includes a spent budget.
  */
@@ -134,34 +118,40 @@ export function analyze(
   key: Buffer,
   document: StoredDocument,
   budget: Budget,
+  textBytesMax: number,
 ): AnalyzedDocument | null {
   if (!passesFilter(schema, key, document, budget)) return null;
   const named = textAt(document, schema.languageLocation, budget);
   const language = (named && languageNamed(named)) || schema.language;
-  const splitter = new WordSplitter(schema.stopWords, language, budget);
+  const { length } = schema.fields;
+  const text = new Room(textBytesMax, length);
+  const terms = new Room(Math.floor(textBytesMax / bytesPerTerm), length);
+  const numbers = new Room(indexedBytesMin, length);
+  const unindexed = new Room(indexedBytesMin, length);
+  const splitter = new WordSplitter(schema.stopWords, language, budget, terms);
   const arena = new VectorArena();
-  let bytes = 0;
-  const count = (size: number, unitsPerByte: number): void => {
-    bytes += size;
-    if (bytes > indexedBytesMax) throw tooLarge();
-    budget.pay(size * unitsPerByte);
-  };
   const fields = schema.fields.map((field): AnalyzedField | null => {
     if (field.vector !== undefined) {
-      const vectors = vectorsOf(document, field, budget, arena);
-      count(vectors.length * field.vector.dimensions, elementUnits);
+      const vectors = vectorsOf(document, field, budget, arena, numbers);
+      budget.pay(vectors.length * field.vector.dimensions * elementUnits);
       if (vectors.length > 0) return { vectors };
       // A JSON null is not missing.
       return hasFlag(field, "INDEXMISSING") && hasMatch(document, field, budget) ? {} : null;
     }
-    const values = textsOf(document, field, budget);
+    const room = hasNumbers(field) ? numbers : hasFlag(field, "NOINDEX") ? unindexed : text;
+    const values = textsOf(document, field, budget, room);
     if (values === null) return null;
-    for (const text of values.texts) count(text.length, textByteUnits);
     const analyzed = analyzeTexts(field, values.texts, splitter, budget);
     if (values.isString || field.type !== "TAG" || hasFlag(field, "SORTABLE")) return analyzed;
     // Redis sorts and groups such a tag by what LOAD returns: 1 for true, or the whole array.
     return { ...analyzed, original: textAt(document, field.location, budget) ?? undefined };
   });
   const score = parseNumber(textAt(document, schema.scoreLocation, budget) ?? "");
-  return { fields, splitter, score: Number.isFinite(score) ? score : schema.definition.score };
+  const rooms = [text, terms, numbers];
+  return {
+    fields,
+    splitter,
+    rooms,
+    score: Number.isFinite(score) ? score : schema.definition.score,
+  };
 }

@@ -16,9 +16,12 @@ import { quote } from "../text/scanner.ts";
 import { normalize } from "../vectors/distance.ts";
 import { blobBytesOf, decodeVector, isFiniteVector, roundVector } from "../vectors/encoding.ts";
 import type { StoredDocument } from "./document.ts";
+import { Room } from "./room.ts";
 
-/** Maximum size of a document's indexed values. It bounds the time to index one document. */
-export const indexedBytesMax = 1 << 20;
+/** The room for a document's numbers and vectors, and the least for its text. */
+export const indexedBytesMin = 1 << 20;
+/** A text is cut at most this far before its limit, to keep its last word or tag whole. */
+const backtrackMax = 1024;
 
 /** The cost of parsing one byte of a JSON number, and of converting one element of a vector. */
 const numberByteUnits = 2;
@@ -29,13 +32,17 @@ export function invalidValue({ name }: Field, expected: string): CommandError {
   return new CommandError(`The field ${quote(name)} must hold ${expected}`);
 }
 
-export const tooLarge = (): CommandError =>
-  new CommandError(`The indexed values exceed ${indexedBytesMax} bytes`);
-
-function hashValue(hash: HashView, field: Field): Buffer | null {
-  const name = field.location as Buffer;
-  if (hash.valueLength(name) > indexedBytesMax) throw tooLarge();
-  return hash.get(name);
+/** The beginning of a value that is too long. Half a word, tag or number could match wrongly. */
+function beginningOf(value: Buffer, bytesMax: number, { type, separator }: Field): string | null {
+  if (type === "TAG") {
+    const end = separator ? value.lastIndexOf(separator, bytesMax, "latin1") : -1;
+    return end > 0 ? value.toString("latin1", 0, end) : null;
+  }
+  if (type !== "TEXT") return null;
+  let end = value.lastIndexOf(" ", bytesMax);
+  if (end < Math.max(0, bytesMax - backtrackMax))
+    for (end = bytesMax; end > 0 && (value[end] & 0xc0) === 0x80;) end--;
+  return end > 0 ? value.toString("latin1", 0, end) : null;
 }
 
 function jsonMatches(text: Buffer, field: Field, budget: Budget): Range[] {
@@ -62,38 +69,56 @@ interface Texts {
   readonly isString: boolean;
 }
 
-/**
- * Returns the values of a field that is not a vector, as text.
- * @returns null if the field is missing. A JSON null or an empty array is not missing.
- * @throws CommandError if a value is too large or has the wrong JSON type.
- */
-export function textsOf({ content }: StoredDocument, field: Field, budget: Budget): Texts | null {
-  if (!Buffer.isBuffer(content)) {
-    const value = hashValue(content, field);
-    budget.pay((value?.length ?? 0) * price.examinedByte);
-    return value === null ? null : { texts: [value.toString("latin1")], isString: true };
-  }
-  const matches = select(content, field.location as JsonPath, budget);
+/** Yields the JSON values of a field. @throws CommandError if one has the wrong type. */
+function* jsonValues(content: Buffer, matches: readonly Range[], field: Field, budget: Budget) {
   const accepted = acceptedKinds[field.type];
-  const texts: string[] = [];
-  let bytes = 0;
   for (const match of matches) {
     const isArray = kindOf(content, match) === "array";
     for (const range of isArray ? elementsOf(content, match, budget) : [match]) {
       const kind = kindOf(content, range);
       if (kind === "null") continue;
       if (!accepted.includes(kind)) throw invalidValue(field, `a JSON ${accepted.join(" or ")}`);
-      bytes += range.end - range.start;
-      if (bytes > indexedBytesMax) throw tooLarge();
-      const value =
-        kind === "string" ? stringOf(content, range) : content.subarray(range.start, range.end);
-      texts.push(value.toString("latin1"));
+      yield kind === "string" ? stringOf(content, range) : content.subarray(range.start, range.end);
     }
   }
+}
+
+function fitting(values: Iterable<Buffer>, field: Field, budget: Budget, room: Room): string[] {
+  const bytesMax = room.forField;
+  const texts: string[] = [];
+  let bytes = 0;
+  let isCut = false;
+  for (const value of values) {
+    isCut = bytes + value.length > bytesMax;
+    const text = isCut ? beginningOf(value, bytesMax - bytes, field) : value.toString("latin1");
+    if (text !== null) texts.push(text);
+    bytes += text?.length ?? 0;
+    if (isCut) break;
+  }
+  room.took(bytes, isCut);
   budget.pay(bytes * price.examinedByte);
-  return matches.length === 0
-    ? null
-    : { texts, isString: kindOf(content, matches[0]) === "string" };
+  return texts;
+}
+
+/**
+ * Returns the values of a field that is not a vector as text, as far as there is room for them.
+ * @returns null if the field is missing. A JSON null or an empty array is not missing.
+ * @throws CommandError if a value has the wrong JSON type.
+ */
+export function textsOf(
+  { content }: StoredDocument,
+  field: Field,
+  budget: Budget,
+  room: Room,
+): Texts | null {
+  if (!Buffer.isBuffer(content)) {
+    const value = content.get(field.location as Buffer);
+    return value && { texts: fitting([value], field, budget, room), isString: true };
+  }
+  const matches = select(content, field.location as JsonPath, budget);
+  if (matches.length === 0) return null;
+  const texts = fitting(jsonValues(content, matches, field, budget), field, budget, room);
+  return { texts, isString: kindOf(content, matches[0]) === "string" };
 }
 
 const sharedElements = new Float64Array(8192);
@@ -118,14 +143,16 @@ function jsonVectors(
   field: Field,
   budget: Budget,
   arena: VectorArena,
+  room: Room,
 ): Float64Array[] {
   const options = field.vector as VectorOptions;
   const ranges = jsonMatches(text, field, budget).flatMap((match) => {
     const isNested = text.toString("latin1", match.start, match.start + 2) === "[[";
     return isNested ? elementsOf(text, match, budget) : [match];
   });
-  if (ranges.length * options.dimensions > indexedBytesMax) throw tooLarge();
-  return ranges.map((range) => {
+  const fits = ranges.slice(0, Math.max(1, Math.floor(room.forField / options.dimensions)));
+  room.took(fits.length * options.dimensions, fits.length < ranges.length);
+  return fits.map((range) => {
     budget.pay((range.end - range.start) * numberByteUnits);
     const vector = arena.take(options.dimensions);
     if (numbersInto(text, range, vector)) return roundVector(vector, options);
@@ -135,9 +162,10 @@ function jsonVectors(
 
 function hashVectors(hash: HashView, field: Field, arena: VectorArena): Float64Array[] {
   const options = field.vector as VectorOptions;
-  const blob = hashValue(hash, field);
+  const name = field.location as Buffer;
+  const blob = hash.valueLength(name) > blobBytesOf(options) ? undefined : hash.get(name);
   if (blob === null) return [];
-  if (blob.length !== blobBytesOf(options))
+  if (blob?.length !== blobBytesOf(options))
     throw invalidValue(field, `a vector of ${blobBytesOf(options)} bytes`);
   return [decodeVector(blob, options, arena.take(options.dimensions))];
 }
@@ -151,11 +179,12 @@ export function vectorsOf(
   field: Field,
   budget: Budget,
   arena = new VectorArena(),
+  room = new Room(indexedBytesMin, 1),
 ): Float64Array[] {
   const options = field.vector as VectorOptions;
   const isJson = Buffer.isBuffer(content);
   const vectors = isJson
-    ? jsonVectors(content, field, budget, arena)
+    ? jsonVectors(content, field, budget, arena, room)
     : hashVectors(content, field, arena);
   budget.pay(vectors.length * (price.kept + options.dimensions * elementUnits));
   if (!vectors.every(isFiniteVector))

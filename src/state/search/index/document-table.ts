@@ -103,6 +103,11 @@ export class DocumentTable {
     return this.backlog.first;
   }
 
+  /** True if the document has changed since `markRead`. */
+  isQueued(doc: number): boolean {
+    return this.queued.has(doc);
+  }
+
   /** Notes that the oldest document has been read, so that another change adds it again. */
   markRead(doc: number): void {
     this.queued.delete(doc);

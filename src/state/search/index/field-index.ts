@@ -64,9 +64,8 @@ export class FieldIndex {
     return this.stored?.has(doc) === true ? this.stored.text(doc) : undefined;
   }
 
-  /** @returns the frequency of the most frequent term, or 0 if there are no terms. */
-  add(doc: number, values: AnalyzedField): number {
-    const { terms, compounds, language, original, numbers, vectors } = values;
+  /** Adds everything except the terms, which `inverted` takes in steps. */
+  add(doc: number, { original, numbers, vectors }: AnalyzedField): void {
     assert(!this.present.has(doc), "a field still has the old values of a document");
     this.present.reserve(doc + 1, this.meter);
     this.present.add(doc);
@@ -78,12 +77,11 @@ export class FieldIndex {
     }
     if (original !== undefined && original.length <= storedBytesMax)
       this.stored?.setText(doc, original);
-    return this.inverted?.add(doc, terms ?? [], compounds, language) ?? 0;
   }
 
-  /** @returns the number of postings that were removed. */
-  remove(doc: number): number {
-    if (!this.present.has(doc)) return 0;
+  /** The opposite of `add`. */
+  remove(doc: number): void {
+    if (!this.present.has(doc)) return;
     this.present.delete(doc);
     this.numbers?.remove(doc);
     if (this.withVectors.has(doc)) {
@@ -91,6 +89,5 @@ export class FieldIndex {
       this.vectors?.remove(doc);
     }
     this.stored?.delete(doc);
-    return this.inverted?.remove(doc) ?? 0;
   }
 }

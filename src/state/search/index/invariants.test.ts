@@ -9,18 +9,18 @@ import { InvertedIndex } from "./inverted-index.ts";
 
 function indexOfOneDocument(): InvertedIndex {
   const index = new InvertedIndex(new BlockAllocator(new MemoryMeter()), hashSecret(1), "tags");
-  index.add(0, ["a"]);
+  index.add(0, ["a"]).toArray();
   return index;
 }
 
 test("invariants: a document cannot be indexed twice", () => {
-  expect(() => indexOfOneDocument().add(0, ["b"])).toThrow(AssertionError);
+  expect(() => indexOfOneDocument().add(0, ["b"]).toArray()).toThrow(AssertionError);
 });
 
 test("invariants: removing a document never removes another one's posting", () => {
   const index = indexOfOneDocument();
   index.postings.set(index.terms.findText("a"), [7, 1]);
-  expect(() => index.remove(0)).toThrow(AssertionError);
+  expect(() => index.remove(0).toArray()).toThrow(AssertionError);
 });
 
 test("invariants: a term cannot be deleted twice", () => {

@@ -18,9 +18,9 @@ test("inverted index: postings equal a model, and freed memory is reused", () =>
   // A few words are very frequent, and most are rare.
   const word = (): string => `w${Math.floor(random() ** 6 * 3000)}`;
   const change = (doc: number, length: number): void => {
-    index.remove(doc);
+    index.remove(doc).toArray();
     model.set(doc, Array.from({ length }, word));
-    index.add(doc, model.get(doc) ?? []);
+    index.add(doc, model.get(doc) ?? []).toArray();
   };
   const sizes: number[] = [];
   for (const lengthMax of [12, 2, 0, 12, 0]) {
@@ -45,13 +45,13 @@ test("inverted index: postings equal a model, and freed memory is reused", () =>
 
 test("inverted index: a stem finds the forms that remain", () => {
   const index = new InvertedIndex(new BlockAllocator(new MemoryMeter()), hashSecret(1), "stemmed");
-  for (const [doc, word] of ["run", "runs", "running"].entries()) index.add(doc, [word]);
+  for (const [doc, word] of ["run", "runs", "running"].entries()) index.add(doc, [word]).toArray();
   const forms = () =>
     index.termsFor("runs", "english").map((term) => index.terms.strings.text(term));
-  index.remove(1);
-  index.add(1, ["other"]);
+  index.remove(1).toArray();
+  index.add(1, ["other"]).toArray();
   expect(forms()).toEqual(["run", "running"]);
-  index.remove(0);
-  index.remove(2);
+  index.remove(0).toArray();
+  index.remove(2).toArray();
   expect(forms()).toEqual([]);
 });

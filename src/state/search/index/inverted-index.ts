@@ -7,6 +7,7 @@
  */
 import { assert } from "../../../base/assert.ts";
 import type { HashSecret } from "../../keyspace/pages/hash.ts";
+import { distinctTermUnits } from "../documents/words.ts";
 import type { BlockAllocator } from "../structures/block-allocator.ts";
 import { absent, Dictionary } from "../structures/dictionary.ts";
 import { IntLists } from "../structures/int-lists.ts";
@@ -21,6 +22,11 @@ export type TermKind = "tags" | "words" | "stemmed" | "multilingual";
 
 /** Up to this length, an insertion sort is faster than allocating a typed array. */
 const shortLengthMax = 64;
+
+/** A long document is added and removed in steps of this many words or terms. */
+const stepLength = 2048;
+/** The cost of looking up one word. */
+const wordUnits = 40;
 
 /** May reorder its argument. */
 function inOrder(ids: number[]): ArrayLike<number> {
@@ -95,22 +101,23 @@ export class InvertedIndex {
   }
 
   /**
-   * Adds a document that is not in the index.
+   * Adds a document that is not in the index. Only a long one takes several steps, whose units of
+   * work are yielded. Nothing else may use the index until the last step.
    * @param words - See `AnalyzedField`, which also describes the other parameters.
    * @returns the frequency of its most frequent term.
    */
-  add(
+  *add(
     doc: number,
     words: readonly (string | null)[],
     compounds: readonly string[] = [],
     language = defaultLanguage,
-  ): number {
+  ): Generator<number, number> {
     assert(this.forward.length(doc) === 0, "a document still has its old postings");
-    const ids = this.terms.addTexts(words);
+    const ids = words.length > stepLength ? yield* this.idsOf(words) : this.terms.addTexts(words);
     this.sequences?.set(doc, ids);
-    for (const compound of compounds) ids.push(this.terms.addText(compound));
+    if (compounds.length > 0) for (const id of yield* this.idsOf(compounds)) ids.push(id);
     this.stems?.setLanguage(doc, language);
-    this.postings.prefetch(ids);
+    if (ids.length <= stepLength) this.postings.prefetch(ids);
     const sorted = inOrder(ids);
     const pairs: number[] = [];
     let frequencyMax = 0;
@@ -122,16 +129,29 @@ export class InvertedIndex {
       pairs.push(term, position);
       if (position === 0 || this.isMultilingual) this.stems?.add(doc, term);
       frequencyMax = Math.max(frequencyMax, end - start);
+      if (pairs.length % (2 * stepLength) === 0) yield stepLength * distinctTermUnits;
     }
     this.forward.set(doc, pairs);
     this.postingCount += pairs.length / 2;
     return frequencyMax;
   }
 
-  /** @returns the number of postings that were removed. */
-  remove(doc: number): number {
+  private *idsOf(words: readonly (string | null)[]): Generator<number, number[]> {
+    const ids: number[] = [];
+    for (let at = 0; at < words.length; at += stepLength) {
+      if (at > 0) yield stepLength * wordUnits;
+      ids.push(...this.terms.addTexts(words.slice(at, at + stepLength)));
+    }
+    return ids;
+  }
+
+  /** Works in steps, like `add`. @returns the number of postings that were removed. */
+  *remove(doc: number): Generator<number, number> {
     const pairs = this.forward.view(doc);
-    for (let at = 0; at < pairs.length; at += 2) this.removePosting(doc, pairs[at], pairs[at + 1]);
+    for (let at = 0; at < pairs.length; at += 2) {
+      this.removePosting(doc, pairs[at], pairs[at + 1]);
+      if ((at + 2) % (2 * stepLength) === 0) yield stepLength * distinctTermUnits;
+    }
     this.forward.resize(doc, 0);
     this.sequences?.resize(doc, 0);
     this.postingCount -= pairs.length / 2;

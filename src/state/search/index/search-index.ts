@@ -13,8 +13,9 @@ import { Budget, OverBudget } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import { MemoryLimits } from "../../keyspace/memory-limits.ts";
 import type { HashSecret } from "../../keyspace/pages/hash.ts";
-import { type AnalyzedDocument, analyze, withOwnVectors } from "../documents/analysis.ts";
+import { type AnalyzedDocument, analyze, copyVectors } from "../documents/analysis.ts";
 import type { DocumentReader } from "../documents/document.ts";
+import { indexedBytesMin } from "../documents/field-values.ts";
 import { bytesOfDefinition } from "../schema/compiled-memory.ts";
 import { type Field, occurrenceWeight, type Schema } from "../schema/schema.ts";
 import { BitSet } from "../structures/bit-set.ts";
@@ -34,6 +35,12 @@ const documentUnitsMax = 40_000_000;
 /** The allowance (about 5 ms) of a first attempt, after which other indexes have their turn. */
 export const quickDocumentUnitsMax = 1_000_000;
 const tooComplex = "The document is too complex";
+const tooLong = "The document is too long, so only the beginning of a field is indexed";
+/** A document with more text for the slices needs much heap, so only a costly index begins it. */
+const quickBytesMax = 16 * 1024;
+/** The words of a frequency count that one step takes, and their cost. */
+const countedWordsMax = 8192;
+const countedWordUnits = 30;
 /** The cost of reading a document, of each of its fields, and of removing one posting. */
 const documentUnits = 1000;
 const fieldUnits = 60;
@@ -56,23 +63,15 @@ const corrupted: Reading = {
   expiresAt: 0,
 };
 
-/** Continues the analysis for one slice. */
-function splitWords(reading: Reading): Reading | "unfinished" {
-  if (reading.analyzed === null) return reading;
-  try {
-    return reading.analyzed.splitter.advance(quickDocumentUnitsMax) ? reading : "unfinished";
-  } catch (error) {
-    if (!(error instanceof OverBudget)) throw error;
-    return { ...reading, analyzed: null, failure: tooComplex };
-  }
-}
+/** The units of work of each step, and at the end those that no step has reported. */
+type Steps = Generator<number, number>;
 
 export class SearchIndex {
   readonly schema: Schema;
   readonly memory = new MemoryMeter();
   readonly documents: DocumentTable;
   readonly secret: HashSecret;
-  /** The number of existing documents that cannot be indexed. */
+  /** The number of existing documents that cannot be indexed, or only in part. */
   failureCount = 0;
   /** The most recent failure. It is forgotten with its document, because it names a key. */
   lastFailure: { readonly doc: number; readonly reason: string } | null = null;
@@ -83,8 +82,12 @@ export class SearchIndex {
   exhaustions = 0;
   /** True if the last document was not quick, so that the next one gets the whole allowance. */
   isCostly = false;
-  /** The oldest document of the backlog, while its words are being split in slices. */
-  private unfinished: Reading | null = null;
+  /** The documents that queries may miss although they are valid, because of their size. */
+  readonly incomplete = new Set<number>();
+  /** The room for the text of one document. */
+  textBytesMax = indexedBytesMin;
+  /** The remaining work for the oldest document of the backlog. */
+  private unfinished: Steps | null = null;
   private readonly fields: readonly FieldIndex[];
   private readonly budget = new Budget();
 
@@ -103,9 +106,15 @@ export class SearchIndex {
     this.budget.memory = documentMemory;
   }
 
-  /** True between the slices of a document. Only a costly index begins such a document. */
+  /** True between the slices of a document. */
   get isSplitting(): boolean {
     return this.unfinished !== null;
+  }
+
+  /** With more room than before, the documents that did not fit are read again. */
+  setTextBytesMax(bytes: number): void {
+    if (bytes > this.textBytesMax) for (const doc of this.incomplete) this.documents.enqueue(doc);
+    this.textBytesMax = bytes;
   }
 
   of(field: Field): FieldIndex {
@@ -120,44 +129,50 @@ export class SearchIndex {
    */
   indexNext(reader: DocumentReader): number {
     const { documents, budget } = this;
+    if (this.unfinished !== null) return this.proceed(this.unfinished, 0);
     const doc = documents.nextQueued;
     assert(doc !== undefined, "the backlog is empty");
-    const isResumed = this.isSplitting;
-    if (!isResumed) {
-      budget.reset();
-      budget.allow(this.isCostly ? documentUnitsMax : quickDocumentUnitsMax);
-    }
-    const usedBefore = budget.used;
-    const read = this.unfinished ?? this.read(reader, documents.keyOf(doc));
-    const reading = read && splitWords(read);
-    const units = budget.used - usedBefore + (read?.analyzed?.splitter.sliceUnits ?? 0);
-    if (!this.isCostly && (reading === "unfinished" || reading?.failure === tooComplex)) {
+    budget.reset();
+    budget.allow(this.isCostly ? documentUnitsMax : quickDocumentUnitsMax);
+    const reading = this.read(reader, documents.keyOf(doc));
+    const isLong = (reading?.analyzed?.splitter.deferredBytes ?? 0) > quickBytesMax;
+    if (!this.isCostly && (isLong || reading?.failure === tooComplex)) {
       this.isCostly = true;
-      return Math.max(units, quickDocumentUnitsMax);
+      return Math.max(budget.used, quickDocumentUnitsMax);
     }
-    if (!isResumed) documents.markRead(doc);
-    if (reading === "unfinished") {
-      assert(read?.analyzed != null, "only an analyzed document has words");
-      this.unfinished ??= { ...read, analyzed: withOwnVectors(read.analyzed) };
-      return units;
-    }
-    this.unfinished = null;
-    this.isCostly = units >= quickDocumentUnitsMax;
+    documents.markRead(doc);
     if (budget.used >= documentUnitsMax) this.exhaustions++;
-    documents.dequeue();
-    return units + this.replace(doc, reading);
+    const units = this.proceed(this.replace(doc, reading), budget.used);
+    if (this.isSplitting && reading?.analyzed) copyVectors(reading.analyzed);
+    return units;
   }
 
-  /** @returns the units of work that the analysis has not paid for. */
-  private replace(doc: number, reading: Reading | null): number {
+  /** Works for one slice. @param spent - The units of reading the document. @returns all units. */
+  private proceed(steps: Steps, spent: number): number {
+    const isResumed = this.isSplitting;
+    for (let units = 0; ;) {
+      const { done, value } = steps.next();
+      units += value;
+      if (!done && units < quickDocumentUnitsMax) continue;
+      this.unfinished = done ? null : steps;
+      this.isCostly = isResumed || spent + units >= quickDocumentUnitsMax;
+      if (done) this.documents.dequeue();
+      return spent + units;
+    }
+  }
+
+  private *replace(doc: number, reading: Reading | null): Steps {
     const { documents } = this;
-    const removed = this.remove(doc);
-    if (reading?.analyzed) this.add(doc, reading.analyzed, reading.modified);
-    else if (reading?.failure) this.noteFailure(doc, reading.failure);
+    const analyzed = reading?.analyzed;
+    if (analyzed?.splitter.isUnfinished) yield* analyzed.splitter.rest();
+    this.forgetFailure(doc);
+    const removed = documents.searchable.has(doc) ? yield* this.remove(doc) : 0;
+    if (analyzed) yield* this.add(doc, analyzed, reading.modified);
+    const failure = analyzed?.rooms.some((room) => room.isExceeded) ? tooLong : reading?.failure;
+    if (failure) this.noteFailure(doc, failure);
     if (reading === corrupted) this.unreadable.add(doc);
     // A hash that is not searchable may become so when one of its fields expires.
-    const isKept =
-      reading !== null && Boolean(reading.analyzed ?? reading.failure ?? reading.expiresAt);
+    const isKept = Boolean(analyzed ?? failure ?? reading?.expiresAt) || documents.isQueued(doc);
     documents.deadlines.set(doc, reading?.expiresAt ?? 0);
     if (!isKept) documents.keys.delete(doc);
     return documentUnits + this.fields.length * fieldUnits + removed * postingUnits;
@@ -169,7 +184,7 @@ export class SearchIndex {
       return reader.read(key, schema.definition.keyType, (document) => {
         const { modified, expiresAt } = document;
         try {
-          const analyzed = analyze(schema, key, document, budget);
+          const analyzed = analyze(schema, key, document, budget, this.textBytesMax);
           return { analyzed, failure: null, modified, expiresAt };
         } catch (error) {
           if (!(error instanceof CommandError)) throw error;
@@ -184,7 +199,7 @@ export class SearchIndex {
     }
   }
 
-  private add(doc: number, { fields, score }: AnalyzedDocument, modified: Modified): void {
+  private *add(doc: number, { fields, score }: AnalyzedDocument, modified: Modified) {
     let length = 0;
     let frequencyMax = 0;
     for (const field of this.schema.fields) {
@@ -192,47 +207,64 @@ export class SearchIndex {
       const weight = occurrenceWeight(field);
       const values = fields[position];
       if (values === null) continue;
-      frequencyMax = Math.max(frequencyMax, weight * this.fields[position].add(doc, values));
-      for (const term of values.terms ?? []) if (term !== null) length += weight;
+      this.fields[position].add(doc, values);
+      const { inverted } = this.fields[position];
+      if (inverted === null) continue;
+      const { terms = [], compounds, language } = values;
+      const frequency = yield* inverted.add(doc, terms, compounds, language);
+      frequencyMax = Math.max(frequencyMax, weight * frequency);
+      for (const term of terms) if (term !== null) length += weight;
     }
-    frequencyMax = Math.max(frequencyMax, this.frequencyAcrossFields(doc, fields));
+    if (this.schema.textFields.length > 1)
+      frequencyMax = Math.max(frequencyMax, yield* this.frequencyAcrossFields(doc, fields));
     this.documents.show(doc, modified, { score, length, frequencyMax });
   }
 
   /** The highest total frequency of a word that occurs outside of the document's longest field. */
-  private frequencyAcrossFields(doc: number, values: AnalyzedDocument["fields"]): number {
+  private *frequencyAcrossFields(doc: number, values: AnalyzedDocument["fields"]): Steps {
     const { textFields } = this.schema;
-    if (textFields.length < 2) return 0;
     const wordsOf = ({ position }: Field) => values[position]?.terms ?? [];
     const longest = textFields.reduce((one, other) =>
       wordsOf(other).length > wordsOf(one).length ? other : one,
     );
     const frequencies = new Map<string, number>();
+    let counted = 0;
     for (const field of textFields)
-      for (const word of field === longest ? [] : wordsOf(field))
+      for (const word of field === longest ? [] : wordsOf(field)) {
         if (word !== null)
           frequencies.set(word, (frequencies.get(word) ?? 0) + occurrenceWeight(field));
+        if (++counted % countedWordsMax === 0) yield countedWordsMax * countedWordUnits;
+      }
     const inverted = this.of(longest).inverted as InvertedIndex;
     let highest = 0;
     for (const [word, frequency] of frequencies) {
       const term = inverted.terms.findText(word);
       const count = term === absent ? 0 : inverted.termFrequency(term, doc);
       highest = Math.max(highest, frequency + count * occurrenceWeight(longest));
+      if (++counted % countedWordsMax === 0) yield countedWordsMax * countedWordUnits;
     }
     return highest;
   }
 
-  /** @returns the number of postings that were removed. */
-  private remove(doc: number): number {
-    if (this.failed.has(doc)) {
-      this.failed.delete(doc);
-      this.unreadable.delete(doc);
-      this.failureCount--;
-      if (this.lastFailure?.doc === doc) this.lastFailure = null;
-    }
-    if (!this.documents.searchable.has(doc)) return 0;
+  /** @param doc - A searchable document. @returns the number of postings that were removed. */
+  private *remove(doc: number): Steps {
+    let removed = 0;
     this.documents.hide(doc);
-    return this.fields.reduce((sum, field) => sum + field.remove(doc), 0);
+    for (const field of this.fields) {
+      if (field.inverted !== null && field.present.has(doc))
+        removed += yield* field.inverted.remove(doc);
+      field.remove(doc);
+    }
+    return removed;
+  }
+
+  private forgetFailure(doc: number): void {
+    if (!this.failed.has(doc)) return;
+    this.failed.delete(doc);
+    this.unreadable.delete(doc);
+    this.incomplete.delete(doc);
+    this.failureCount--;
+    if (this.lastFailure?.doc === doc) this.lastFailure = null;
   }
 
   private noteFailure(doc: number, reason: string): void {
@@ -240,5 +272,6 @@ export class SearchIndex {
     this.failed.add(doc);
     this.failureCount++;
     this.lastFailure = { doc, reason };
+    if (reason === tooLong || reason === tooComplex) this.incomplete.add(doc);
   }
 }

@@ -7,7 +7,7 @@
 
 import { price } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
-import { tagTerm } from "../documents/analysis.ts";
+import { tagTerm } from "../documents/words.ts";
 import { type Field, hasFlag } from "../schema/schema.ts";
 import type { Language } from "../text/languages.ts";
 import { unescapePunctuation } from "../text/scanner.ts";
