@@ -4,8 +4,10 @@
  * having no effect, or is rejected because it promises something that the node cannot provide.
  * @module
  */
+
 import { harmless, immutable, only } from "./fixed.ts";
 import type { Kind } from "./kinds.ts";
+import { moduleLineProblem } from "./modules.ts";
 import { canonical, effective, inert, inertOfReplicas, shared } from "./parameters.ts";
 
 /** `text` is the value as CONFIG GET shows it. */
@@ -22,9 +24,6 @@ const noReplica =
 
 /** Directives that are not parameters. */
 const refused: Readonly<Record<string, string>> = {
-  loadmodule:
-    "modules cannot be loaded. Remove the line if the module is built in, like JSON, search and " +
-    "Bloom filters, or is unused",
   sentinel:
     "no Sentinel process is needed, because the nodes of a cluster elect their leader. For " +
     "Sentinel clients, set --sentinel-port",
@@ -97,7 +96,8 @@ function ofValue(name: string, value: string): Meaning | null {
  */
 export function meaningOf(given: string, words: readonly string[]): Meaning | null {
   const name = canonical(given);
-  const why = rowOf(refused, name);
+  const why = rowOf(refused, name) ?? moduleLineProblem(name, words);
+  if (why === null) return { use: "always" };
   if (why !== undefined) return { use: "refused", why };
   const meaning = ofValue(name, words.join(" "));
   if (meaning === null || words.length === 1 || severalWords.has(name)) return meaning;
