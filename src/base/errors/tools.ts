@@ -115,15 +115,17 @@ export const toolErrors = {
     todo:
       "with a volume at /data, start once with STRONGROOM_ACCEPT_RISK=redis-files, and run " +
       "`strongroom import PATH` before the application connects " +
-      "(docs/replace-redis-in-compose.md). If you do not need the data, delete the files instead",
+      "(docs/replace-redis-in-compose.md). If you do not need the data, and no Redis uses the " +
+      "files any more, delete them instead",
   },
   REDIS_FILES_OUTDATED: {
     retryable: false,
     what: "the node does not update Redis's old files, so a copy of them is not a backup",
     kept: "all acknowledged writes are on disk, in the node's own encrypted files",
     todo:
-      "run `strongroom import PATH` if you have not imported them yet, and then delete them, " +
-      "because they are plaintext. Replace any job that copies them with --backup",
+      "run `strongroom import PATH` if you have not imported them yet. Once no Redis uses them " +
+      "any more, delete them, because they are plaintext. " +
+      "Replace any job that copies them with --backup",
   },
   KEYGEN_FAILED: {
     retryable: false,

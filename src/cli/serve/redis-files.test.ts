@@ -2,7 +2,9 @@
 // as they exist, and a volume that hangs or fails holds nothing up.
 // Method: real directories and configuration lines. The test decides when the next search starts.
 
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -30,7 +32,7 @@ function watched(lines: string, names: readonly string[], find = holdsFiles) {
   const delay = () => new Promise<void>((resume) => searched.resolve(resume));
   const logger = { warn: vi.fn() };
   const deps = {
-    volumes: { holdsFiles: find },
+    volumes: { holdsFiles: find, locate: (path: string) => systemVolumes.locate(path) },
     scheduler: { delay } as unknown as Scheduler,
     logger,
   };
@@ -120,4 +122,23 @@ test("Redis's files: a hang ends the search, and keeps the risk", async () => {
   find.mockClear().mockRejectedValue(new StrongroomError("VOLUME_STALLED"));
   await search();
   expect([find.mock.calls.length, files.risks.length]).toEqual([1, 1]);
+});
+
+test("Redis's files: deleting them is advised only after the server that uses them has stopped", {
+  tags: "glibc",
+}, async () => {
+  const { folder, files, search, warn } = watched("", []);
+  // The kernel names a process after the link through which it was started.
+  symlinkSync("/bin/sh", join(folder, "redis-server"));
+  const redis = spawn(join(folder, "redis-server"), { cwd: folder });
+  onTestFinished(() => void redis.kill());
+  await once(redis, "spawn");
+  writeFileSync(join(folder, "dump.rdb"), "REDIS0009");
+  await search();
+  expect(warn.mock.calls[0][1]).toContain("strongroom import redis://");
+  expect(JSON.stringify([warn.mock.calls, files.risks])).not.toContain("delete");
+  redis.kill();
+  await once(redis, "exit");
+  await search();
+  expect(warn.mock.calls[1][1]).toContain("delete them");
 });

@@ -8,9 +8,10 @@
  * @module
  */
 
-import { basename, resolve } from "node:path";
+import { basename, dirname, resolve } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Scheduler, Volumes } from "../../base/ports.ts";
+import { isRedisRunningIn } from "../../platform/process/redis-processes.ts";
 import { isStall } from "../../platform/volumes/volumes.ts";
 import type { Risk } from "../../servers/admin/doctor/risks.ts";
 import type { OldFiles } from "../../servers/redis/old-files.ts";
@@ -22,7 +23,7 @@ const pauseMs = 10_000;
 const foundPauseMs = 1000;
 
 interface WatchDeps {
-  readonly volumes: Pick<Volumes, "holdsFiles">;
+  readonly volumes: Pick<Volumes, "holdsFiles" | "locate">;
   readonly scheduler: Scheduler;
   readonly logger: Pick<Logger, "warn">;
 }
@@ -30,16 +31,20 @@ interface WatchDeps {
 type WatchSettings = Pick<Settings, "data-dir" | "accept-risk" | "file">;
 
 /** @param paths - The first one is named in the command. */
-function riskOf(paths: readonly string[]): Risk {
+function riskOf(paths: readonly string[], isRunning: boolean): Risk {
+  const live =
+    "copy its data with `strongroom import redis://HOST:PORT`, and leave its files alone until " +
+    "your applications have moved and it has stopped";
+  const stopped =
+    `unless you have imported them, run \`strongroom import ${paths[0]}\`. Once no Redis uses ` +
+    "them any more, delete them, and replace that job with --backup";
   return {
     name: "redis-files",
     level: "serious",
     what:
       `Redis's plaintext files still exist (${paths.join(", ")}). The node neither loads nor ` +
       "updates them, so a job that copies them makes no backup",
-    todo:
-      `unless you have imported them, run \`strongroom import ${paths[0]}\`. Then delete them, ` +
-      "and replace that job with --backup",
+    todo: isRunning ? `a Redis server is running, and may need them: ${live}` : stopped,
   };
 }
 
@@ -63,6 +68,7 @@ export class RedisFiles implements OldFiles {
   private readonly candidates: readonly string[];
   private readonly ending = new AbortController();
   private found: readonly string[] = [];
+  private isRedisRunning = false;
   private hasWarned = false;
 
   constructor(settings: WatchSettings, deps: WatchDeps) {
@@ -73,7 +79,8 @@ export class RedisFiles implements OldFiles {
 
   /** The read token shows risks, so this one has no paths. The log has them. */
   get risks(): Risk[] {
-    return this.found.length === 0 ? [] : [riskOf(this.found.map((one) => `DIR/${basename(one)}`))];
+    const paths = this.found.map((one) => `DIR/${basename(one)}`);
+    return paths.length === 0 ? [] : [riskOf(paths, this.isRedisRunning)];
   }
 
   failSave(): StrongroomError | null {
@@ -88,7 +95,8 @@ export class RedisFiles implements OldFiles {
     try {
       for (;;) {
         await this.search();
-        await this.deps.scheduler.delay(this.found.length > 0 ? foundPauseMs : pauseMs, signal);
+        const mayVanish = this.found.length > 0 && !this.isRedisRunning;
+        await this.deps.scheduler.delay(mayVanish ? foundPauseMs : pauseMs, signal);
       }
     } catch (error) {
       if (!signal.aborted) throw error;
@@ -107,11 +115,24 @@ export class RedisFiles implements OldFiles {
       if (exists) found.push(path);
     }
     const isNew = found.some((path) => !this.found.includes(path));
+    const wasRunning = this.isRedisRunning;
+    if (isNew || wasRunning) this.isRedisRunning = await this.isInUse(found);
+    const hasStopped = wasRunning && !this.isRedisRunning && found.length > 0;
     this.found = found;
     this.hasFailedSave &&= found.length > 0;
-    if (!isNew || this.settings["accept-risk"].includes("redis-files")) return;
-    const { name, what, todo } = riskOf(found);
+    if (!(isNew || hasStopped) || this.settings["accept-risk"].includes("redis-files")) return;
+    const { name, what, todo } = riskOf(found, this.isRedisRunning);
     this.deps.logger.warn({ risk: name }, `${what}: ${todo}`);
+  }
+
+  private async isInUse(paths: readonly string[]): Promise<boolean> {
+    const directories: string[] = [];
+    for (const directory of new Set(paths.map(dirname))) {
+      // `exists` reports a directory that cannot be examined.
+      const located = await this.deps.volumes.locate(directory).catch(() => null);
+      directories.push(located?.path ?? directory);
+    }
+    return directories.length > 0 && isRedisRunningIn(directories);
   }
 
   /** If the path cannot be examined, the previous answer stands. */
