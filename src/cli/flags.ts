@@ -35,6 +35,9 @@ function describe(row: Setting): string {
   return notes.length === 0 ? row.help : `${row.help} (${notes.join(", ")})`;
 }
 
+/** The flag of a setting. `resolveSettings` checks its value, and the last one wins. */
+export class SettingFlag extends Option {}
+
 /** Parses a flag that may be repeated. */
 export function collect(value: string, before: string[] | undefined): string[] {
   return [...(before ?? []), value];
@@ -53,7 +56,7 @@ export function addSettingFlags(
   const hasSections = settingNames.every(isShown);
   for (const [heading, rows] of Object.entries(settingSections))
     for (const [name, row] of Object.entries<Setting>(rows)) {
-      const option = new Option(`--${name}${argumentOf(row)}`, describe(row));
+      const option = new SettingFlag(`--${name}${argumentOf(row)}`, describe(row));
       if (row.kind === "list") option.argParser(collect);
       if (row.hidden === true || !isShown(name)) option.hideHelp();
       if (hasSections) option.helpGroup(`${heading}:`);

@@ -29,6 +29,7 @@ import { addForget } from "./forget.ts";
 import { addHealth } from "./health.ts";
 import { arrangeCommands, type CommandSections, helpLayout } from "./help.ts";
 import { addImport } from "./import/command.ts";
+import { checkInput, guardFlags } from "./input.ts";
 import { makeKeyFile } from "./key-file.ts";
 import { addKeys } from "./keys/commands.ts";
 import type { Start } from "./machine/request.ts";
@@ -207,6 +208,7 @@ export function build<Node extends ServedNode>(
     .version(on.version)
     .configureHelp(helpLayout)
     .addHelpText("after", programExamples)
+    .hook("preAction", (_program, command) => checkInput(on.context, command))
     .hook("preAction", (_program, command) => preferLocalNode(on.context, command))
     .showHelpAfterError("(for details: strongroom COMMAND --help)")
     .configureOutput({
@@ -255,6 +257,7 @@ export function build<Node extends ServedNode>(
   }
   addVersion(program, on.context, on.version);
   arrangeCommands(program, commandSections);
+  guardFlags(program);
   return program;
 }
 

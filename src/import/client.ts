@@ -4,11 +4,12 @@
  * pipeline could fill memory, so `send` applies backpressure.
  * @module
  */
+
 import { assert } from "../base/assert.ts";
 import { type ErrorCode, StrongroomError } from "../base/errors.ts";
 import { connectOutgoing, type Outgoing, type OutgoingTls } from "../platform/net/outgoing.ts";
 import { ReplyReader } from "../resp/replies.ts";
-import { RequestWriter, type Word } from "../resp/requests.ts";
+import { authCommand, RequestWriter, type Word } from "../resp/requests.ts";
 import { ReplyError, type Value } from "../resp/values.ts";
 
 export interface Endpoint {
@@ -114,7 +115,7 @@ export class RedisClient {
   static async open(endpoint: Endpoint, side: Side): Promise<RedisClient> {
     const client = new RedisClient(await connectTo(endpoint, side), side);
     try {
-      if (endpoint.login.length > 0) await client.call("AUTH", ...endpoint.login);
+      if (endpoint.login.length > 0) await client.call(...authCommand(endpoint.login));
       await client.call("PING");
       return client;
     } catch (error) {

@@ -105,7 +105,7 @@ test("erase: a string that ends in a digit is refused", async () => {
 
 test("a wrong argument gets an error that names the right one, and no password", async () => {
   const { db } = await opened();
-  await expect(db.erase(42 as never)).rejects.toThrow("a prefix is a string");
+  await expect(db.erase(42 as never)).rejects.toThrow("argument 1 of erase must be a string");
   await expect(db.rotate("data" as never)).rejects.toThrow('"storage" or "log"');
   await expect(db.setUser("u", "on >secret ~*")).rejects.toThrow("modifier '(redacted)'");
   await expect(db.setUser("u", "on +get")).rejects.toThrow("modifier 'on +get'");
@@ -127,3 +127,25 @@ test("upgrade: an application can raise the feature level, in the order of its c
   await db.close();
   await expect(db.upgrade()).rejects.toMatchObject({ code: "NODE_STOPPING" });
 });
+
+test("arguments: a surplus or mistyped one is refused, except from Array.map", async () => {
+  const { db } = await opened();
+  const loose = db as unknown as Record<string, (...args: unknown[]) => Promise<unknown>>;
+  for (const name of ["a", "b"]) await db.setUser(name, "on");
+  await expect(loose.deleteUser("a", "b")).rejects.toThrow("deleteUser takes 1 argument");
+  await expect(loose.transaction([["SET", "k", 1]], [["DEL", "k"]])).rejects.toThrow("takes 1");
+  await expect(loose.transaction(["SET", "k", 1])).rejects.toThrow("an array of commands");
+  await expect(loose.backup("/elsewhere")).rejects.toThrow("takes no arguments");
+  await expect(loose.whoTouched("k", "30d")).rejects.toThrow("an object with options");
+  await expect(loose.whoTouched("k", { sinse: "30d" })).rejects.toThrow("no option sinse");
+  expect(await db.execute("EXISTS", "k")).toBe(0);
+  expect(await Promise.all(["a", "b"].map(db.deleteUser, db))).toEqual([true, true]);
+});
+
+test.for(["t:*", " t:", "t:\r", "\ufefft:", "--now", '"t:"'])(
+  "erase: %j is refused",
+  async (text) => {
+    const { db } = await opened();
+    await expect(db.erase("fine:", text)).rejects.toThrow(/ERASE_REFUSED.*prefix 2 /);
+  },
+);

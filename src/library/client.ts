@@ -224,7 +224,6 @@ export class LibraryClient implements Client {
     names: Argument | readonly Argument[],
     onMessage: OnMessage,
   ): Promise<Subscription> {
-    if (typeof onMessage !== "function") throw new TypeError(`${command} needs a function`);
     const words = [names].flat().map(bytesOf);
     return this.alone(() => {
       const { server, subscriptions } = this;

@@ -2,7 +2,10 @@
  * The commands of the library on one database, with the permissions of one user.
  * @module
  */
+// biome-ignore-all lint/complexity/noArguments: a rest parameter would show in the public types.
+
 import type { Value } from "../resp/values.ts";
+import { checkArguments } from "./arguments.ts";
 import type { LibraryClient } from "./client.ts";
 import type { Argument, Command, RepliesOf, Reply, ReplyOf } from "./replies.ts";
 import type { OnMessage, Subscription } from "./subscription.ts";
@@ -55,7 +58,7 @@ export class Database {
    * @throws TypeError if the name is not a string, or if this handle already belongs to a user.
    */
   as(user: string): Database {
-    if (typeof user !== "string") throw new TypeError("as needs the name of an ACL user");
+    checkArguments("as", arguments);
     if (this.#user !== null)
       throw new TypeError("a user's handle cannot act as another user; call as on the database");
     return new Database(this.#session, this.#db, user);
@@ -87,6 +90,7 @@ export class Database {
   async transaction<const Commands extends readonly Command[]>(
     commands: Commands,
   ): Promise<RepliesOf<Commands>> {
+    checkArguments("transaction", arguments);
     return textOf(await this.#session.transaction(this.#user, this.#db, commands)) as never;
   }
 
@@ -101,8 +105,10 @@ export class Database {
     const db = this.#db;
     const tokens = await session.watch(user, db, keys);
     return {
-      transaction: async (commands) =>
-        textOf(await session.transaction(user, db, commands, tokens)) as never,
+      async transaction(commands) {
+        checkArguments("transaction", arguments);
+        return textOf(await session.transaction(user, db, commands, tokens)) as never;
+      },
     };
   }
 
@@ -110,7 +116,8 @@ export class Database {
    * Sends a message after the earlier calls. Messages are not stored.
    * @returns the number of subscribers, in the library and on sockets.
    */
-  publish(channel: Argument, message: Argument): Promise<number> {
+  async publish(channel: Argument, message: Argument): Promise<number> {
+    checkArguments("publish", arguments);
     return this.execute("PUBLISH", channel, message);
   }
 
@@ -124,6 +131,7 @@ export class Database {
     channels: Argument | readonly Argument[],
     onMessage: OnMessage,
   ): Promise<Subscription> {
+    checkArguments("subscribe", arguments);
     return this.#session.subscribe(this.#user, "subscribe", channels, onMessage);
   }
 
@@ -132,6 +140,7 @@ export class Database {
     patterns: Argument | readonly Argument[],
     onMessage: OnMessage,
   ): Promise<Subscription> {
+    checkArguments("psubscribe", arguments);
     return this.#session.subscribe(this.#user, "psubscribe", patterns, onMessage);
   }
 }

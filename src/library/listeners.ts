@@ -2,10 +2,13 @@
  * The sockets on which an embedded node serves Redis clients. All of them belong to one server.
  * @module
  */
+
 import { resolve } from "node:path";
 import { StrongroomError } from "../base/errors.ts";
+import { readOptions } from "../base/options.ts";
 import { TurnQueue } from "../base/turn-queue.ts";
 import { PortCertificates } from "../platform/net/port-certificates.ts";
+import { givenPath } from "../platform/process/given-path.ts";
 import { keepAliveTime } from "../platform/process/scheduler.ts";
 import { listenOn, type Sockets } from "../servers/net/listen.ts";
 import { finishClients } from "../servers/redis/server/clean-stop.ts";
@@ -52,30 +55,29 @@ export interface TcpListener extends Listener {
 /** Maximum length of a Unix socket path on Linux and macOS. Node may truncate a longer one. */
 const pathBytesMax = process.platform === "linux" ? 107 : 103;
 
+const absolute = (path: string, name: string): string => resolve(givenPath(path, name));
+
 const isText = (value: unknown): boolean => typeof value === "string" && value !== "";
 
-function problemOf(options: ListenOptions): string | null {
-  const { path, port, host, password, tls, ...other } = options ?? {};
-  const [unknown] = Object.keys(other);
-  if (unknown !== undefined)
-    return `listen has no option ${unknown}; it has path, port, host, password, tls`;
+function problemOf({ path, port, host, password, tls }: ListenOptions): string | null {
   if ((path === undefined) === (port === undefined)) return "listen needs either path or port";
   for (const [name, value] of Object.entries({ path, host, password }))
     if (value !== undefined && !isText(value)) return `${name} must be a non-empty string`;
   if (path !== undefined) {
     if (host !== undefined || tls !== undefined) return "host and tls need port instead of path";
-    const fits = Buffer.byteLength(resolve(path)) <= pathBytesMax;
+    const fits = Buffer.byteLength(absolute(path, "path")) <= pathBytesMax;
     return fits ? null : `the absolute path of a socket must be at most ${pathBytesMax} bytes long`;
   }
   if (!Number.isInteger(port) || Number(port) < 0 || Number(port) > 65535)
     return "port must be an integer from 0 to 65535";
   if (tls === undefined) return null;
-  const { cert, key, ca, ...more } = tls ?? {};
+  const { cert, key, ca } = tls;
   const files = [cert, key, ...(ca === undefined ? [] : [ca])];
   // File errors include the path, so key material must not be passed in place of a path.
   const isPath = (file: string): boolean => isText(file) && !file.includes("\n");
-  const isValid = files.every(isPath) && Object.keys(more).length === 0;
-  return isValid ? null : "tls takes the paths of PEM files as cert, key and optionally ca";
+  return files.every(isPath)
+    ? null
+    : "tls takes the paths of PEM files as cert, key and optionally ca";
 }
 
 function socketsOf({ path, port = 0, host = "127.0.0.1", tls }: ListenOptions): Sockets {
@@ -85,14 +87,20 @@ function socketsOf({ path, port = 0, host = "127.0.0.1", tls }: ListenOptions): 
 }
 
 /** Validates the options, and resolves their paths. @throws CONFIG_INVALID. */
-export function checkedListenOptions(options: ListenOptions): ListenOptions {
+export function checkedListenOptions(given: ListenOptions): ListenOptions {
+  const read = readOptions("listen", given, ["path", "port", "host", "password", "tls"]);
+  if (read.tls !== undefined) read.tls = readOptions("tls", read.tls, ["cert", "key", "ca"]);
+  const options: ListenOptions = read;
   const problem = problemOf(options);
   if (problem !== null) throw new StrongroomError("CONFIG_INVALID", problem);
   const { path, tls } = options;
-  if (path !== undefined) return { ...options, path: resolve(path) };
-  if (tls === undefined) return { ...options };
-  const authority = tls.ca === undefined ? {} : { ca: resolve(tls.ca) };
-  return { ...options, tls: { cert: resolve(tls.cert), key: resolve(tls.key), ...authority } };
+  if (path !== undefined) return { ...options, path: absolute(path, "path") };
+  if (tls === undefined) return options;
+  const authority = tls.ca === undefined ? {} : { ca: absolute(tls.ca, "tls.ca") };
+  return {
+    ...options,
+    tls: { cert: absolute(tls.cert, "tls.cert"), key: absolute(tls.key, "tls.key"), ...authority },
+  };
 }
 
 export class Listeners {

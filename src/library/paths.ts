@@ -4,8 +4,10 @@
  * of another database, whose lock this one does not hold.
  * @module
  */
+
 import { resolve } from "node:path";
 import { absoluteSpec } from "../crypto/kek/spec.ts";
+import { givenDestination, givenPath, isUrl } from "../platform/process/given-path.ts";
 
 interface Paths {
   readonly dataDir?: string | undefined;
@@ -15,15 +17,18 @@ interface Paths {
   readonly kek?: string | readonly string[] | undefined;
 }
 
-/** @param options - They must have been validated. */
+/** @param options - Their types must have been validated. @throws CONFIG_INVALID. */
 export function withAbsolutePaths<Options extends Paths>(options: Options): Options {
   const { dataDir, stateDir, auditLog, backup, kek } = options;
-  const isDirectory = backup !== undefined && !/^[a-z][a-z0-9+.-]*:\//i.test(backup);
   const absolute: { -readonly [Name in keyof Paths]: Paths[Name] } = {};
-  if (dataDir !== undefined) absolute.dataDir = resolve(dataDir);
-  if (stateDir !== undefined) absolute.stateDir = resolve(stateDir);
-  if (auditLog !== undefined && auditLog !== "off") absolute.auditLog = resolve(auditLog);
-  if (isDirectory) absolute.backup = resolve(backup);
+  if (dataDir !== undefined) absolute.dataDir = resolve(givenPath(dataDir, "dataDir"));
+  if (stateDir !== undefined) absolute.stateDir = resolve(givenPath(stateDir, "stateDir"));
+  if (auditLog !== undefined && auditLog !== "off")
+    absolute.auditLog = resolve(givenPath(auditLog, "auditLog"));
+  if (backup !== undefined) {
+    const place = givenDestination(backup, "backup");
+    absolute.backup = isUrl(place) ? place : resolve(place);
+  }
   if (kek !== undefined) absolute.kek = [kek].flat().map(absoluteSpec);
   return { ...options, ...absolute };
 }

@@ -5,6 +5,11 @@
 
 export type Word = string | Uint8Array;
 
+/** Text in a login is UTF-8, as in a password file and in every other client. */
+export function authCommand(login: readonly Word[]): Word[] {
+  return ["AUTH", ...login.map((word) => (typeof word === "string" ? Buffer.from(word) : word))];
+}
+
 const nothing = Buffer.alloc(0);
 const firstBytes = 256;
 /** Up to this length, a loop copies faster than a call into Node.js. */

@@ -59,6 +59,7 @@ export const backupSettings = {
   },
   "backup-keep": {
     kind: "duration",
+    retention: true,
     min: 1000,
     max: 3650 * dayMs,
     default: 7 * dayMs,

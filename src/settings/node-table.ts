@@ -104,6 +104,7 @@ export const encryptionSettings = {
   },
   "erase-within": {
     kind: "duration",
+    retention: true,
     min: 1000,
     max: 3650 * dayMs,
     default: undefined,

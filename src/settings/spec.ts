@@ -61,6 +61,11 @@ export interface CountSetting extends Common {
  */
 export interface DurationSetting extends Common {
   readonly kind: "duration";
+  /**
+   * Data is deleted after this time, so it needs the unit `s`, `h` or `d`: whoever writes `30` or
+   * `6m` here means days or months.
+   */
+  readonly retention?: true;
   readonly min: number;
   readonly max: number;
   readonly default: number | undefined;
@@ -71,10 +76,12 @@ interface SwitchSetting extends Common {
   readonly default: boolean;
 }
 
-interface TextSetting extends Common {
+export interface TextSetting extends Common {
   readonly kind: "text";
-  /** Placeholder for the value in `--help`, such as `path` or `text`. */
+  /** Placeholder for the value in `--help`. With `path` or `dir`, `givenPath` checks the value. */
   readonly placeholder: string;
+  /** The word that turns the setting off, in place of a path. */
+  readonly off?: "off";
   readonly default: string | undefined;
 }
 

@@ -109,7 +109,7 @@ test("cli: it refuses arguments that would reach another server, database or key
   expect((await cli(url, "DEL", "k", "-n", "1")).output).toContain("put -n before");
   expect((await cli(url, "DEL", "k", "-h", "other")).output).toContain("put -h before");
   expect((await cli(`${url}?db=1`, "PING")).output).toContain("must not contain ?");
-  expect((await cli("-p", "", "PING")).output).toContain("--port must be a number");
+  expect((await cli("-p", "", "PING")).output).toContain("--port: must not be empty");
   expect((await cli(url, "DEL", "\ufffd")).output).toContain("is not UTF-8");
 });
 

@@ -214,3 +214,21 @@ test("library: commands that need a corrupted record fail with its code, others 
   expect(await db.execute("DEL", "bad")).toBe(1);
   await db.close();
 });
+
+test("library: options may be inherited or getters, and each is read once", async () => {
+  const where = place();
+  let reads = 0;
+  const options = Object.create({
+    ...where,
+    get maxmemory() {
+      reads++;
+      return 2 ** 30;
+    },
+  });
+  await using db = await open(options);
+  expect(await db.execute("CONFIG", "GET", "maxmemory")).toEqual(
+    new Map([["maxmemory", String(2 ** 30)]]),
+  );
+  expect(reads).toBe(1);
+  await expect(open({ ...where, dataDir: `"${where.dataDir}"` })).rejects.toThrow("quotes");
+});

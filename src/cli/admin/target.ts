@@ -4,12 +4,14 @@
  * file or a client certificate.
  * @module
  */
+
 import type { Command } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
 import type { AdminClient } from "../../servers/admin/client.ts";
 import { type AdminTarget, findNode } from "../../servers/admin/find.ts";
 import { settingTable } from "../../settings/table.ts";
 import type { CliContext } from "../context.ts";
+import { readText } from "../files.ts";
 import { settingsOf } from "../settings/read.ts";
 
 export type Options = Readonly<Record<string, unknown>>;
@@ -37,19 +39,9 @@ export function addTarget(command: Command): Command {
     .option("--json", "print JSON");
 }
 
-/** @throws CONFIG_UNREADABLE. */
-export function readText(context: CliContext, path: string, what: string): string {
-  try {
-    return context.disk.readFile(path).toString("utf8");
-  } catch (cause) {
-    const code = (cause as NodeJS.ErrnoException).code ?? "unknown";
-    throw new StrongroomError("CONFIG_UNREADABLE", `${what} ${path}: ${code}`, { cause });
-  }
-}
-
 function text(options: Options, name: string): string | undefined {
   const value = options[name];
-  return typeof value === "string" && value !== "" ? value : undefined;
+  return typeof value === "string" ? value : undefined;
 }
 
 function atUrl(context: CliContext, options: Options, url: string): AdminTarget {

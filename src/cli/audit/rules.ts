@@ -46,6 +46,13 @@ function render(rules: readonly Rule[]): string[] {
   return renderTable([["keys", "users", "records"], ...rows]);
 }
 
+const isOneKey = (pattern: string): boolean => !/[*?[]/.test(pattern.replace(/\\./gs, ""));
+
+function oneKeyNote(pattern: string): string {
+  const name = printable(pattern);
+  return `'${name}' selects one key with exactly this name. For a prefix, add '${name}*'.`;
+}
+
 async function change(context: CliContext, keys: string[], options: Options, isAdded: boolean) {
   const { users, only, ...place } = options;
   const client = await auditClientOf(context, place);
@@ -57,9 +64,11 @@ async function change(context: CliContext, keys: string[], options: Options, isA
   });
   const rules = await rulesOf(client);
   const unchanged = isAdded ? "The rule already existed." : "No rule had these keys and users.";
-  print(context, options, { changed, rules }, () => [
+  const singleKeys = isAdded ? keys.filter(isOneKey) : [];
+  print(context, options, { changed, rules, singleKeys }, () => [
     ...(changed ? [] : [unchanged]),
     ...render(rules),
+    ...singleKeys.map(oneKeyNote),
     ...(isAdded && !hasUsers
       ? ["No ACL user matches --users at present. It takes one pattern."]
       : []),

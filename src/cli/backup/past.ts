@@ -12,9 +12,10 @@ import type * as proto from "../../proto/strongroom/admin/v1/past_pb.ts";
 import { indexOf } from "../admin/arguments.ts";
 import { print, renderTime } from "../admin/print.ts";
 import { stepsOf } from "../admin/progress.ts";
-import { addTarget, type Options, readText, targetOf } from "../admin/target.ts";
+import { addTarget, type Options, targetOf } from "../admin/target.ts";
 import { quoted } from "../client/format.ts";
 import type { CliContext } from "../context.ts";
+import { readPassword } from "../files.ts";
 import { collect } from "../flags.ts";
 import type { StopRequest } from "../serve/stop.ts";
 import { parseTime } from "./time.ts";
@@ -50,7 +51,7 @@ function commonOf(context: CliContext, { time, before, db, user, passwordFile }:
       : { beforeIndex: BigInt(indexOf(String(before))) };
   const password =
     typeof passwordFile === "string"
-      ? readText(context, passwordFile, "--password-file").trimEnd()
+      ? readPassword(context, passwordFile, "--password-file")
       : (takeVariable(context.environment, [passwordVariable], blockingFiles) ?? "");
   return { moment, database: Number(db), login: { user: String(user), password } };
 }
@@ -115,7 +116,7 @@ async function get(cli: Cli, key: string, options: Options): Promise<boolean> {
   return type !== "none";
 }
 
-/** @returns true if it found keys, and restored all of them. */
+/** @returns true if it found keys for each prefix, and restored all of them. */
 async function restore(cli: Cli, keys: string[], options: Options): Promise<boolean> {
   const { context } = cli;
   const prefixes = (options.prefix ?? []) as string[];
@@ -146,17 +147,20 @@ async function restore(cli: Cli, keys: string[], options: Options): Promise<bool
   const [restored, existing, expired, failed, missing] = counts.map(Number);
   const others = existing + expired + failed + missing;
   const answer = { dryRun, restored, existing, expired, failed, missing, failure: last.failure };
-  print(context, options, answer, () =>
+  const unmatched = last.unmatchedPrefixes.map((at) => prefixes[at]);
+  print(context, options, { ...answer, unmatched }, () =>
     [
       `${dryRun ? "would restore" : "restored"} ${restored} key(s)`,
       existing > 0 && `kept ${existing} that exist now; --replace overwrites them`,
       expired > 0 && `left out ${expired} that have expired since; --revive restores them`,
       failed > 0 && `${failed} FAILED, the first with: ${last.failure}`,
       missing > 0 && `${missing} did not exist at that time, or have been erased since`,
-      restored + others === 0 && "no key that this user may read had such a prefix at that time",
+      ...unmatched
+        .map((prefix) => quoted(Buffer.from(prefix)))
+        .map((prefix) => `no key that this user may read had the prefix ${prefix} at that time`),
     ].filter((line) => line !== false),
   );
-  return restored > 0 && others === 0;
+  return restored > 0 && others === 0 && unmatched.length === 0;
 }
 
 export function addPastCommands(backup: Command, cli: Cli): void {
@@ -175,7 +179,7 @@ export function addPastCommands(backup: Command, cli: Cli): void {
     .description(
       "Asks the running node to read keys from its backup, and to write them with RESTORE. " +
         "Today's ACL rules and all erasures apply, and other keys are not changed. Exits with " +
-        "status 1 if a key was not restored, or if none was found.",
+        "status 1 if a key was not restored, or if a prefix matched none.",
     )
     .option("--prefix <prefix>", "also all keys with this prefix; repeatable", collect)
     .option("--replace", "overwrite keys that exist now")

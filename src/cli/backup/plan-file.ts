@@ -3,11 +3,13 @@
  * machines then use the same states, even if the backup has grown. It contains no secrets.
  * @module
  */
+
 import type { ErasureChoices } from "../../backup/read/erasures.ts";
 import { renderMs, type Target } from "../../backup/read/overview.ts";
 import type { Cut } from "../../backup/read/plan.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
+import { fileText } from "../../base/text-file.ts";
 import { isSystemError } from "../../platform/disk/path-errors.ts";
 
 const version = 1;
@@ -36,7 +38,7 @@ function usable<T>(path: string, work: () => T): T {
 export function readPlanFile(disk: Disk, path: string): PlanFile | null {
   return usable(path, () => {
     if (disk.status(path) === null) return null;
-    const read = JSON.parse(disk.readFile(path).toString());
+    const read = JSON.parse(fileText(disk.readFile(path), path));
     const targets = new Map<string, Target>();
     for (const { timeline, index } of read.groups) {
       if (!/^[0-9a-f]{32}$/.test(timeline) || !Number.isSafeInteger(index)) throw new TypeError();

@@ -9,7 +9,7 @@ import { StrongroomError } from "../../base/errors.ts";
 import { withTimeout } from "../../base/timeout.ts";
 import type { ServerAddress } from "../../platform/net/outgoing.ts";
 import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
-import type { Word } from "../../resp/requests.ts";
+import { authCommand, type Word } from "../../resp/requests.ts";
 import { ReplyError, type Value } from "../../resp/values.ts";
 import { addressText, Connection } from "./connection.ts";
 import { printable } from "./format.ts";
@@ -90,7 +90,7 @@ export class Session {
   }
 
   private async greet(connection: Connection): Promise<boolean> {
-    if (this.login.length > 0) this.check(await connection.call(["AUTH", ...this.login]));
+    if (this.login.length > 0) this.check(await connection.call(authCommand(this.login)));
     // PING reveals a wrong port or certificate before any command is at risk.
     const selects = this.database !== "0";
     const reply = await connection.call(selects ? ["SELECT", this.database] : ["PING"]);
@@ -130,7 +130,8 @@ export class Session {
     this.connection?.close();
   }
 
-  private get current(): Connection {
+  /** For requests that must stay on one connection. Call `connect` first. */
+  get current(): Connection {
     return this.connection as Connection;
   }
 

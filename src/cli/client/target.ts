@@ -22,7 +22,6 @@ function placeOf(context: CliContext, options: Options): Place {
   // Other clients read the database from `?db=`, so ignoring it would select the wrong one.
   if (typeof url === "string" && /[?#]/.test(url))
     throw new StrongroomError("CONFIG_INVALID", "a URL must not contain ? or #; use HOST:PORT/DB");
-  // An empty shell variable must not lead to a Redis on the default port.
   if (typeof port === "string" && !/^\d+$/.test(port))
     throw new StrongroomError("CONFIG_INVALID", "--port must be a number");
   if (typeof url === "string") return { url };

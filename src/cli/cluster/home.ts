@@ -3,10 +3,13 @@
  * a node, so that the admin port can never make a node send credentials to another address.
  * @module
  */
+
 import type { Command } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
 import { closeHome, endOfHome } from "../../cluster/groups/homes.ts";
 import type { Position } from "../../control/positions.ts";
+import { takeVariable } from "../../platform/process/variables.ts";
+import { blockingFiles } from "../../platform/volumes/file-calls.ts";
 import type { AdminClient } from "../../servers/admin/client.ts";
 import type { GroupHome } from "../../storage/log/cluster-directory.ts";
 import type { Options } from "../admin/target.ts";
@@ -50,7 +53,8 @@ export function homeAccess(
 ): EtcdAccess | null {
   const text = (value: unknown) => (typeof value === "string" ? value : undefined);
   const user = text(options.homeUser);
-  const password = user === undefined ? undefined : context.environment[passwordVariable];
+  const secret = () => takeVariable(context.environment, [passwordVariable], blockingFiles);
+  const password = user === undefined ? undefined : (secret() ?? undefined);
   if (user !== undefined && password === undefined)
     throw new StrongroomError("CONFIG_INVALID", `--home-user needs ${passwordVariable}`);
   const access = {

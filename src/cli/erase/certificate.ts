@@ -2,6 +2,7 @@
  * `erase certificate` saves a certificate, and `erase check` verifies one without a node.
  * @module
  */
+
 import { createHash } from "node:crypto";
 import { StrongroomError } from "../../base/errors.ts";
 import { isPublicKey } from "../../crypto/signature.ts";
@@ -13,8 +14,9 @@ import {
   type SignedStatement,
 } from "../../key-management/erasure/certificate.ts";
 import { print, save } from "../admin/print.ts";
-import { clientOf, type Options, readText } from "../admin/target.ts";
+import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
+import { readText } from "../files.ts";
 import { renderTable } from "../table.ts";
 
 const listed = (items: readonly (string | number)[]): string => items.join(", ") || "none";

@@ -28,6 +28,8 @@ export function addErase(program: Command, context: CliContext, stop: StopReques
     )
     .option("--prefix <text>", "key name prefix, not a pattern (repeatable)", collect)
     .option("--prefix-file <path>", "file with one prefix per line")
+    .option("--dry-run", "only count the keys of each prefix")
+    .option("--literal", "accept prefixes that look like mistakes, such as one that ends in *")
     .option("--now", "start a cycle immediately, then delete all older backups")
     .option("--wait", "start a cycle immediately, and wait for the certificate")
     .option("--yes", "confirm --now, or a prefix that ends in a digit")

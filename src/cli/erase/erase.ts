@@ -5,7 +5,7 @@
  */
 
 import { setTimeout as delay } from "node:timers/promises";
-import { StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { exponentialBackoff } from "../../base/retry.ts";
 import type { ErasureInfo, ErasureState, ErasureStatus } from "../../replica/api/erasure-api.ts";
 import { change, confirmed } from "../admin/call.ts";
@@ -17,6 +17,16 @@ import type { CliContext } from "../context.ts";
 import type { StopRequest } from "../serve/stop.ts";
 import { renderBytes } from "../table.ts";
 import { askGroups, statusOf } from "./groups.ts";
+import {
+  type Counts,
+  checkCounts,
+  countPrefixes,
+  isDoubtful,
+  keysText,
+  type Prefix,
+  prefixesOf,
+  renderCounts,
+} from "./prefixes.ts";
 import { type Remains, renderRemains } from "./status.ts";
 
 /** In order. */
@@ -28,43 +38,9 @@ const states: readonly ErasureState[] = [
   "expiring",
   "erased",
 ];
-/** The admin port accepts requests of up to 64 KiB. Each prefix adds up to 3 bytes of overhead. */
-const prefixBytesMax = 60_000;
 const pollBackoff = exponentialBackoff(50, 1000, 1.1);
 /** `--wait` waits at most this long for old backups to expire. */
 const expiryMsMax = 3_600_000;
-
-const invalid = (detail: string) => new StrongroomError("CONFIG_INVALID", detail);
-
-function linesOf({ disk }: CliContext, path: string): Buffer[] {
-  try {
-    const lines = disk.readFile(path).toString("latin1").split(/\r?\n/);
-    return lines.filter((line) => line !== "").map((line) => Buffer.from(line, "latin1"));
-  } catch (cause) {
-    const code = (cause as NodeJS.ErrnoException).code ?? "unknown";
-    throw new StrongroomError("CONFIG_UNREADABLE", `--prefix-file ${path}: ${code}`, { cause });
-  }
-}
-
-/** @throws CONFIG_INVALID. Error messages never include a prefix. */
-function prefixesOf(context: CliContext, options: Options): Buffer[] {
-  const { prefix = [], prefixFile } = options as { prefix?: string[]; prefixFile?: string };
-  const listed = prefixFile === undefined ? [] : linesOf(context, prefixFile);
-  const prefixes = [...prefix.map((text) => Buffer.from(text)), ...listed];
-  if (prefixFile !== undefined && listed.length === 0)
-    throw invalid("--prefix-file: the file is empty");
-  if (prefixes.some(({ length }) => length === 0))
-    throw invalid("--prefix: an empty prefix would match all keys; use FLUSHALL for that");
-  if (prefixes.length === 0 && options.now !== true && options.wait !== true)
-    throw invalid(
-      "select the keys with --prefix, or use --wait to erase what has already been deleted",
-    );
-  if (prefixes.reduce((sum, { length }) => sum + length + 3, 0) > prefixBytesMax)
-    throw invalid(
-      `the prefixes exceed ${prefixBytesMax} bytes: split them across several commands`,
-    );
-  return prefixes;
-}
 
 /** The state of one erasure across all groups. */
 interface Seen extends Remains {
@@ -184,13 +160,49 @@ function outlookOf(id: string, { state, expectedMs, slowest }: Seen): string {
   return `a cycle begins ${when} and erases the keys from the nodes; then run: ${fetch}`;
 }
 
+/**
+ * Counts the keys of each prefix before they are deleted, because an erasure records only a total.
+ * @returns null if that total says as much, or if the keys cannot be counted now.
+ */
+async function countBefore(
+  context: CliContext,
+  options: Options,
+  prefixes: readonly Prefix[],
+): Promise<Counts | null> {
+  // The first attempt of a repeated request may have deleted the keys already.
+  if (options.requestId !== undefined) return null;
+  const mustCount = prefixes.some((prefix) => isDoubtful(prefix, options));
+  if (prefixes.length < 2 && !mustCount) return null;
+  try {
+    return await countPrefixes(context, options, prefixes);
+  } catch (error) {
+    // An erasure waits for a group that is down, and also works on nodes of the previous version.
+    if (mustCount || !isStrongroomError(error)) throw error;
+    context.err(`the keys of each prefix could not be counted: ${error.message}`);
+    return null;
+  }
+}
+
+async function dryRun(context: CliContext, options: Options, prefixes: Prefix[]): Promise<void> {
+  const counts = await countPrefixes(context, options, prefixes);
+  const { byPrefix, total } = counts;
+  print(
+    context,
+    options,
+    { dryRun: true, prefixes: prefixes.length, keys: total, byPrefix },
+    () => [...renderCounts(byPrefix), `would delete ${keysText(total)}; nothing was changed`],
+  );
+  checkCounts(options, prefixes, counts);
+}
+
 export async function erase(
   context: CliContext,
   options: Options,
   stop: StopRequest,
 ): Promise<void> {
   const prefixes = prefixesOf(context, options);
-  if (prefixes.some((prefix) => /\d$/.test(prefix.toString("latin1"))))
+  if (options.dryRun === true) return dryRun(context, options, prefixes);
+  if (prefixes.some(({ bytes }) => /\d$/.test(bytes.toString("latin1"))))
     confirmed(
       options,
       "a prefix ends in a digit, so it also matches longer numbers, as `user:4` matches " +
@@ -203,16 +215,21 @@ export async function erase(
       "--now deletes the older backups: no earlier time can be restored, for any tenant",
     );
   const client = await clientOf(context, options);
+  const counts = await countBefore(context, options, prefixes);
+  if (counts !== null) checkCounts(options, prefixes, counts);
   const urgent = options.wait === true;
   const { requestId: id } = await change(context, options, (requestId) =>
-    client.erase({ requestId, prefixes, urgent, now }),
+    client.erase({ requestId, prefixes: prefixes.map(({ bytes }) => bytes), urgent, now }),
   );
   (options.json === true ? context.err : context.out)(`erasure ${id}`);
   const seen = await follow(context, options, id, stop);
   const { state, keys, expectedMs, unchecked, keksToReplace } = seen;
-  const result = { id, state, prefixes: prefixes.length, keys, expectedMs };
+  const only = prefixes.length === 1 ? [{ label: prefixes[0].label, keys }] : [];
+  const byPrefix = counts?.byPrefix ?? only;
+  const result = { id, state, prefixes: prefixes.length, keys, byPrefix, expectedMs };
   print(context, options, { ...result, unchecked, keksToReplace }, () => [
-    `deleted ${keys} ${keys === 1 ? "key" : "keys"}`,
+    ...(prefixes.length > 1 || keys === 0 ? renderCounts(byPrefix) : []),
+    `deleted ${keysText(keys)}`,
     outlookOf(id, seen),
     ...renderRemains(seen),
   ]);

@@ -10,6 +10,7 @@ import type { Endpoint } from "../../import/client.ts";
 import { readVariableFile } from "../../platform/process/variables.ts";
 import { blockingFiles } from "../../platform/volumes/file-calls.ts";
 import type { CliContext } from "../context.ts";
+import { readPassword, readText } from "../files.ts";
 
 /** The sources of passwords and certificates. */
 interface Secrets {
@@ -36,17 +37,6 @@ const defaultPort = 6379;
 
 function invalid(detail: string, cause?: unknown): StrongroomError {
   return new StrongroomError("CONFIG_INVALID", detail, { cause });
-}
-
-function fileOf(context: Secrets, options: Options, name: string): Buffer | undefined {
-  const path = options[name];
-  if (typeof path !== "string") return undefined;
-  try {
-    return context.disk.readFile(path);
-  } catch (cause) {
-    const code = (cause as NodeJS.ErrnoException).code ?? "unknown";
-    throw new StrongroomError("CONFIG_UNREADABLE", `${path}: ${code}`, { cause });
-  }
 }
 
 /**
@@ -78,12 +68,16 @@ export function endpointOf(
   if (prefix === "tls" && url.pathname.length > 1) throw invalid("the database must be a number");
   if (!["", "/"].includes(url.pathname))
     throw invalid("an address must not name a database: all databases are imported");
-  const secret = fileOf(context, options, `${prefix}PasswordFile`)?.toString().trimEnd();
+  const passwordFile = options[`${prefix}PasswordFile`] as string | undefined;
+  const secret = passwordFile && readPassword(context, passwordFile, `--${prefix}-password-file`);
   const files = { ca: "Ca", cert: "Cert", key: "Key" } as const;
   const tls = Object.fromEntries(
     Object.entries(files).flatMap(([name, suffix]) => {
-      const content = fileOf(context, options, prefix + suffix);
-      return content === undefined ? [] : [[name, content]];
+      const path = options[prefix + suffix];
+      if (typeof path !== "string") return [];
+      return [
+        [name, Buffer.from(readText(context, path, `--${prefix}-${name}`, "latin1"), "latin1")],
+      ];
     }),
   );
   const { environment } = context;

@@ -2,6 +2,7 @@
  * `keys proof` proves that no data is left under a key, or lists the remaining data.
  * @module
  */
+
 import type { Command } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Proof } from "../../replica/api/key-api.ts";
@@ -10,6 +11,7 @@ import { addGroupTarget, inNamedGroups } from "../admin/groups.ts";
 import { print, renderTime, save } from "../admin/print.ts";
 import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
+import { readText } from "../files.ts";
 import { settingsOf } from "../settings/read.ts";
 import { renderBytes, renderTable } from "../table.ts";
 import { keksOf } from "../verify/command.ts";
@@ -61,18 +63,9 @@ async function checked(context: CliContext, path: string, options: Options): Pro
   const opened = await openKeks(keksOf(context, settings));
   try {
     const deps = { disk, primitives: loadPrimitives(), keks: opened.keks };
-    return await checkProof(deps, settings["data-dir"], readProof(context, path));
+    return await checkProof(deps, settings["data-dir"], readText(context, path, "--verify"));
   } finally {
     opened.close();
-  }
-}
-
-function readProof(context: CliContext, path: string): string {
-  try {
-    return context.disk.readFile(path).toString("utf8");
-  } catch (cause) {
-    const code = (cause as NodeJS.ErrnoException).code ?? "unknown";
-    throw new StrongroomError("CONFIG_UNREADABLE", `--verify ${path}: ${code}`, { cause });
   }
 }
 

@@ -3,16 +3,20 @@
  * Hazard: a JavaScript program can pass anything, and a node with an invalid size would halt later.
  * @module
  */
+
+import { types } from "node:util";
 import { formatDuration, parseDuration } from "../../base/duration.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { cacheProblem } from "../../base/memory-budget.ts";
+import { readOptions } from "../../base/options.ts";
 import { isKekSpec, kekForms } from "../../crypto/kek/spec.ts";
 import { bulkLimitName } from "../../servers/redis/config/group.ts";
 import { effective } from "../../servers/redis/config/parameters.ts";
 import { storedNames } from "../../servers/redis/config/starting-node.ts";
 import { type GivenOptions, settingOptionsOf } from "../../settings/options.ts";
-import { camelCase, type Setting } from "../../settings/spec.ts";
+import { camelCase, type DurationSetting, dayMs, type Setting } from "../../settings/spec.ts";
 import { type SettingName, settingsWith, settingTable } from "../../settings/table.ts";
+import { parseTime } from "../backup/time.ts";
 import { resolveSettings, type Settings } from "./resolve.ts";
 
 const known = new Map<string, Setting>([
@@ -59,17 +63,23 @@ function msOf(value: string | number): number {
   return typeof value === "string" ? parseDuration(value) : value;
 }
 
+/** A number means milliseconds here and seconds for `serve`, so a string must name its unit. */
+function expectedDuration({ min, max, retention }: DurationSetting, value: unknown): string | null {
+  const isText =
+    typeof value === "string" && (retention ? /\d\s*[shd]$/ : /^0$|[a-z]$/).test(value);
+  const ms = isText || typeof value === "number" ? msOf(value) : Number.NaN;
+  if (ms >= (retention && !isText ? dayMs : min) && ms <= max) return null;
+  const range = `from ${formatDuration(min)} to ${formatDuration(max)}`;
+  return retention
+    ? `${range}, as a string such as "30d" (unit d, h or s), or at least a day in milliseconds`
+    : `${range}, in milliseconds or as a string with a unit, such as "5m"`;
+}
+
 /** Returns a description of the expected form if the value is invalid, otherwise null. */
 function expectedOf(setting: Setting, value: unknown): string | null {
   switch (setting.kind) {
-    case "duration": {
-      const { min, max } = setting;
-      const ms = typeof value === "string" || typeof value === "number" ? msOf(value) : Number.NaN;
-      const range = `from ${formatDuration(min)} to ${formatDuration(max)}`;
-      return ms >= min && ms <= max
-        ? null
-        : `${range}, in milliseconds or as a string such as "5m"`;
-    }
+    case "duration":
+      return expectedDuration(setting, value);
     case "size":
     case "count": {
       const { min, max } = setting;
@@ -94,22 +104,30 @@ function refuse(text: string): never {
   throw new StrongroomError("CONFIG_INVALID", text);
 }
 
+/** A smaller limit was meant in another unit, and would evict or refuse almost every key. */
+const maxmemoryBytesMin = 1_000_000;
+
 /**
  * @param memoryBytes - Memory of the machine or container.
+ * @returns a plain copy of the options, without those that are undefined.
  * @throws CONFIG_INVALID. The error does not quote the value, which may be a secret.
  */
-export function checkOpenOptions(options: unknown, memoryBytes: number): void {
-  const given: Record<string, unknown> = typeof options === "object" ? { ...options } : {};
+export function checkOpenOptions<Options>(options: Options, memoryBytes: number): Options {
+  const given = readOptions("open", options, [...known.keys()]);
   if (given.temporary !== true && given.dataDir === undefined)
     refuse("open needs an object with the option dataDir, or with temporary: true");
   if (given.temporary === true && (given.dataDir ?? given.stateDir) !== undefined)
     refuse("a temporary database has its own dataDir and stateDir, and deletes them");
   if (given.temporary === true && given.backup !== undefined && given.kek === undefined)
     refuse("the backup of a temporary database needs kek, or it could never be restored");
-  checkValues("open", given, known, memoryBytes);
+  checkValues(given, memoryBytes);
+  const { maxmemory = 0 } = given as { maxmemory?: number };
+  if (maxmemory > 0 && maxmemory < maxmemoryBytesMin)
+    refuse(`maxmemory is in bytes, and must be 0 or at least ${maxmemoryBytesMin}`);
   const events = given.notifyKeyspaceEvents as string | undefined;
   const taken = effective["notify-keyspace-events"](events ?? "");
   if ("error" in taken) refuse(`notifyKeyspaceEvents: ${taken.error}`);
+  return given as Options;
 }
 
 /** The options of the functions that read a backup, other than those shared with `open`. */
@@ -128,36 +146,30 @@ const ofBackups: Readonly<Record<string, Setting>> = {
  * Checks the options of a function that reads a backup.
  * @param names - The required and the optional options. It also takes `backup`, `kek`,
  *   `backupEndpoint`, `backupAddressing` and `retryFor`.
+ * @returns a plain copy of the options, with `time` in milliseconds.
  * @throws CONFIG_INVALID.
  */
-export function checkBackupOptions(
+export function checkBackupOptions<Options>(
   caller: string,
-  options: object,
+  options: Options,
   names: { readonly needed?: readonly string[]; readonly others?: readonly string[] },
   memoryBytes: number,
-): void {
-  const given: Record<string, unknown> = { ...options };
+): Options & { readonly time?: number } {
   const needed = ["backup", "kek", ...(names.needed ?? [])];
+  const optional = ["backupEndpoint", "backupAddressing", "retryFor"];
+  const given = readOptions(caller, options, [...needed, ...optional, ...(names.others ?? [])]);
   for (const name of needed)
     if (given[name] === undefined) refuse(`${caller} needs an object with the option ${name}`);
-  const optional = ["backupEndpoint", "backupAddressing", "retryFor"];
-  const all = [...needed, ...optional, ...(names.others ?? [])];
-  const settings = all.map((name) => [name, known.get(name) ?? ofBackups[name]] as const);
-  checkValues(caller, given, new Map(settings), memoryBytes);
+  if (types.isDate(given.time)) given.time = given.time.getTime();
+  if (typeof given.time === "string") given.time = parseTime("time", given.time);
+  checkValues(given, memoryBytes);
+  return given as Options & { readonly time?: number };
 }
 
-function checkValues(
-  caller: string,
-  given: Record<string, unknown>,
-  settings: ReadonlyMap<string, Setting>,
-  memoryBytes: number,
-): void {
+function checkValues(given: Record<string, unknown>, memoryBytes: number): void {
   if (typeof given.kek === "string") given.kek = [given.kek];
   for (const [name, value] of Object.entries(given)) {
-    const setting = settings.get(name);
-    if (setting === undefined)
-      refuse(`${caller} has no option ${name}; it has ${[...settings.keys()].join(", ")}`);
-    const expected = value === undefined ? null : expectedOf(setting, value);
+    const expected = expectedOf(known.get(name) ?? ofBackups[name], value);
     if (expected !== null) refuse(`${name} must be ${expected}`);
   }
   const { kek = [], cacheBytes = 0 } = given as { kek?: string[]; cacheBytes?: number };

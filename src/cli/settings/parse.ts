@@ -2,8 +2,10 @@
  * Parses the text of one setting. Errors never repeat the text, because it may be a secret.
  * @module
  */
+
 import { formatDuration, parseDuration } from "../../base/duration.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { givenDestination, givenPath, textProblem } from "../../platform/process/given-path.ts";
 import type {
   CountSetting,
   DurationSetting,
@@ -11,6 +13,7 @@ import type {
   Setting,
   SettingValue,
   SizeSetting,
+  TextSetting,
 } from "../../settings/spec.ts";
 
 /**
@@ -52,11 +55,36 @@ function parseSize(origin: Origin, text: string, row: SizeSetting): number {
   return bounded(origin, Number(match[1]) * unit, row);
 }
 
-function boundedDuration(origin: Origin, text: string, { min, max }: DurationSetting): number {
+function boundedDuration(origin: Origin, text: string, row: DurationSetting): number {
+  const { min, max, retention } = row;
+  if (retention && !/\d\s*[shd]$/.test(text.trim()))
+    throw invalid(
+      origin,
+      "needs the unit d, h or s, as in 30d, because it decides what is deleted",
+    );
   const ms = parseDuration(text);
   if (ms >= min && ms <= max) return ms;
   const range = `from ${formatDuration(min)} to ${formatDuration(max)}`;
-  throw invalid(origin, `must be ${range}, with the unit ms, s, m, h or d`);
+  throw invalid(origin, `must be ${range}, with the unit ${retention ? "s" : "ms, s, m"}, h or d`);
+}
+
+function plain(origin: Origin, text: string): string {
+  const problem = textProblem(text);
+  if (problem !== null) throw invalid(origin, problem);
+  return text;
+}
+
+function parseText(origin: Origin, text: string, row: TextSetting, home?: string): string {
+  if (text === "" && row.default !== "") throw invalid(origin, "must not be empty");
+  if (text.includes("\0")) throw invalid(origin, "must not contain a zero byte");
+  if (row.secret === true || text === row.default || text === row.off) return text;
+  if (row.placeholder === "place") return givenDestination(text, origin, home);
+  return isPathName(row.placeholder) ? givenPath(text, origin, home) : plain(origin, text);
+}
+
+/** True if a flag's or a setting's placeholder stands for a path. */
+export function isPathName(placeholder: string): boolean {
+  return ["path", "file", "dir", "directory"].includes(placeholder);
 }
 
 function parseSwitch(origin: Origin, text: string): boolean {
@@ -67,7 +95,12 @@ function parseSwitch(origin: Origin, text: string): boolean {
 }
 
 /** @throws CONFIG_INVALID with the source and the expected form. */
-export function parseSetting(row: Setting, text: string, origin: Origin): SettingValue {
+export function parseSetting(
+  row: Setting,
+  text: string,
+  origin: Origin,
+  home?: string,
+): SettingValue {
   switch (row.kind) {
     case "size":
       return parseSize(origin, text, row);
@@ -85,9 +118,7 @@ export function parseSetting(row: Setting, text: string, origin: Origin): Settin
     case "list":
       return parseList(origin, [text], row);
     case "text":
-      if (text === "" && row.default !== "") throw invalid(origin, "must not be empty");
-      if (text.includes("\0")) throw invalid(origin, "must not contain a zero byte");
-      return text;
+      return parseText(origin, text, row, home);
   }
 }
 
@@ -103,5 +134,5 @@ export function parseList(
     throw invalid(origin, "must not contain an empty value");
   if (choices !== undefined && values.some((value) => !choices.includes(value)))
     throw invalid(origin, `may contain only ${choices.join(", ")}`);
-  return values;
+  return values.map((value) => plain(origin, value));
 }

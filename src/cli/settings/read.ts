@@ -8,7 +8,9 @@ import { join, resolve } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
 import { cacheBytesFor, valueBytesFor } from "../../base/memory-budget.ts";
 import type { BlockingFiles, FileContents } from "../../base/ports.ts";
+import { fileText } from "../../base/text-file.ts";
 import type { Container } from "../../platform/process/container.ts";
+import { givenPath } from "../../platform/process/given-path.ts";
 import { memoryBytes } from "../../platform/process/memory.ts";
 import { blockingFiles } from "../../platform/volumes/file-calls.ts";
 import type { CliContext } from "../context.ts";
@@ -29,7 +31,7 @@ import { resolveSettings, type Settings } from "./resolve.ts";
  * Checks the opened file, not the path, because another file could replace it between the check and
  * the read.
  * @returns the contents, with one character per byte.
- * @throws CONFIG_UNREADABLE, CONFIG_UNSAFE.
+ * @throws CONFIG_INVALID, CONFIG_UNREADABLE, CONFIG_UNSAFE.
  */
 export function readFileOf(files: BlockingFiles, path: string): string {
   let file: FileContents;
@@ -43,7 +45,7 @@ export function readFileOf(files: BlockingFiles, path: string): string {
   if (!ownerTrusted) throw new StrongroomError("CONFIG_UNSAFE", `${path} belongs to another user`);
   if ((mode & 0o022) !== 0)
     throw new StrongroomError("CONFIG_UNSAFE", `${path} has mode 0${(mode & 0o777).toString(8)}`);
-  return file.bytes.toString("latin1");
+  return fileText(file.bytes, path, "latin1");
 }
 
 /** As in Redis, a path with wildcards may match nothing, and its files are read in name order. */
@@ -70,9 +72,9 @@ export function settingsOf(
 ): Settings {
   const { files = blockingFiles, container } = context;
   const trusted = container === undefined ? files : trustingMounts(container, files);
-  const path = options.config ?? context.environment.STRONGROOM_CONFIG;
-  if (path === "")
-    throw new StrongroomError("CONFIG_INVALID", "--config or STRONGROOM_CONFIG: must not be empty");
+  const named = (options.config as string | undefined) ?? context.environment.STRONGROOM_CONFIG;
+  const path =
+    named === undefined ? named : givenPath(named, "--config or STRONGROOM_CONFIG", context.home);
   if (path === "-")
     throw new StrongroomError(
       "CONFIG_INVALID",
@@ -86,6 +88,7 @@ export function settingsOf(
     redisFlags,
     ignoresEmptyPassword: container !== undefined,
     environment: context.environment,
+    home: context.home,
     files,
   };
   const all = resolveSettings({ ...sources, ...(file && { file }), include: includeFrom(trusted) });
@@ -120,7 +123,7 @@ function fitDefaults(
 }
 
 /**
- * Returns the absolute path of the state directory. In a file, it may start with `~/`. The result
+ * Returns the absolute path of the state directory. Its default starts with `~/`, so the result
  * is empty if there is no home directory.
  */
 function stateDirIn({ home }: CliContext, given: string): string {

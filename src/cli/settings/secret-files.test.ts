@@ -47,7 +47,7 @@ test("secret files: a missing, empty or ambiguous secret is refused, and not quo
   const name = "STRONGROOM_REQUIREPASS_FILE";
   for (const [environment, problem] of [
     [{ [name]: "hunter2" }, "ENOENT"],
-    [{ [name]: "" }, "ENOENT"],
+    [{ [name]: "" }, "must not be empty"],
     [{ [name]: fileWith("\n") }, "the file is empty"],
     [{ [name]: "/dev/zero" }, "regular file"],
     [{ [name]: fileWith("a"), STRONGROOM_REQUIREPASS: "hunter2" }, "both set"],

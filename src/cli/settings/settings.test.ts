@@ -115,7 +115,7 @@ test("settings: empty values are refused, not ignored", () => {
     const variable = environmentName(name);
     expect(() => resolve({ [name]: "" }), name).toThrow(`[CONFIG_INVALID] --${name}: `);
     expect(() => resolve({}, { [variable]: "" }), name).toThrow(`[CONFIG_INVALID] ${variable}: `);
-    if (unsetIfEmpty.test(name)) continue;
+    if (unsetIfEmpty.test(name) || name === "requirepass") continue;
     expect(() => resolve({}, {}, `${name} ""`), name).toThrow("[CONFIG_INVALID] s.conf:1: ");
   }
   // A flag overrides the environment, even an invalid value there.

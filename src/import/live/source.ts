@@ -4,9 +4,10 @@
  * must acknowledge its offset, or the server closes the connection after `repl-timeout`.
  * @module
  */
+
 import { StrongroomError } from "../../base/errors.ts";
 import type { Outgoing } from "../../platform/net/outgoing.ts";
-import { encodeRequest, type Word } from "../../resp/requests.ts";
+import { authCommand, encodeRequest, type Word } from "../../resp/requests.ts";
 import { connectTo, type Endpoint, replyText, sideError } from "../client.ts";
 import type { RdbInput } from "../rdb/input.ts";
 
@@ -53,7 +54,7 @@ export class ReplicationSource {
   static async open(endpoint: Endpoint): Promise<ReplicationSource> {
     const source = new ReplicationSource(await connectTo(endpoint, "source"));
     try {
-      if (endpoint.login.length > 0) await source.ask("AUTH", ...endpoint.login);
+      if (endpoint.login.length > 0) await source.ask(...authCommand(endpoint.login));
       await source.ask("PING");
       // As in Redis, a refusal is left to PSYNC.
       await source.ask("REPLCONF", "capa", "eof", "capa", "psync2").catch(() => {});

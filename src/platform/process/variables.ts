@@ -7,6 +7,8 @@
 
 import { StrongroomError } from "../../base/errors.ts";
 import type { BlockingFiles } from "../../base/ports.ts";
+import { fileSecret } from "../../base/text-file.ts";
+import { givenPath } from "./given-path.ts";
 
 export type Environment = Record<string, string | undefined>;
 
@@ -19,12 +21,12 @@ const taken = new WeakMap<Environment, Map<string, string>>();
 const secretBytesMax = 64 * 1024;
 
 /** Errors omit the path, because the variable may hold the secret itself by mistake. */
-function readSecret(variable: string, path: string, files: BlockingFiles): string {
+function readSecret(variable: string, path: string, files: BlockingFiles): Buffer {
   try {
     // Opening a named pipe could block, and the file is read again at each reload.
     const options = { bytesMax: secretBytesMax, isRegularOnly: true, subject: variable };
     const { status, bytes } = files.read(path, options);
-    if (status.regular && status.bytes <= secretBytesMax) return bytes.toString("utf8");
+    if (status.regular && status.bytes <= secretBytesMax) return bytes;
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     throw new StrongroomError("CONFIG_UNREADABLE", `the file in ${variable}: ${code}`);
@@ -35,7 +37,7 @@ function readSecret(variable: string, path: string, files: BlockingFiles): strin
 /**
  * Reads the file that `NAME_FILE` specifies. Its mode is not checked, because Docker mounts secrets
  * with mode 0444.
- * @returns its text without trailing line breaks, or null if that variable is not set.
+ * @returns the result of `fileSecret`, or null if that variable is not set.
  * @throws CONFIG_UNREADABLE; CONFIG_INVALID if the file is empty or `NAME` is set as well.
  */
 export function readVariableFile(
@@ -48,9 +50,7 @@ export function readVariableFile(
   if (path === undefined) return null;
   if (environment[name] !== undefined)
     throw new StrongroomError("CONFIG_INVALID", `${name} and ${variable} are both set; remove one`);
-  const text = readSecret(variable, path, files).replace(/[\r\n]+$/, "");
-  if (text === "") throw new StrongroomError("CONFIG_INVALID", `${variable}: the file is empty`);
-  return text;
+  return fileSecret(readSecret(variable, givenPath(path, variable), files), variable);
 }
 
 /**

@@ -4,9 +4,11 @@
  * directory and readable only by the node's user.
  * @module
  */
+
 import { join, resolve } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Volumes } from "../../base/ports.ts";
+import { fileText } from "../../base/text-file.ts";
 import type { AclFile } from "../../state/acl/file.ts";
 
 const fileBytesMax = 64 * 1024 * 1024;
@@ -30,7 +32,7 @@ export function openAclFile(volumes: Volumes, given: string, dataDir: string): A
   const read = async (): Promise<string> => {
     const { status, bytes } = await volumes.read(path, { bytesMax: fileBytesMax });
     if (status.bytes > fileBytesMax) throw unusable(`${path} is larger than ${fileBytesMax} bytes`);
-    return bytes.toString("latin1");
+    return fileText(bytes, path, "latin1");
   };
   return {
     path,

@@ -15,10 +15,11 @@ import {
 import type { RewriteChanged } from "../../../replica/api/key-api.ts";
 import type { AdminBackend } from "../backend.ts";
 import { toMessage } from "../convert.ts";
+import { countKeys } from "../key-counts.ts";
 import { answering, bounded, count, type Implementation, invalid } from "./calls.ts";
 import type { Changes, Mutating } from "./changes.ts";
 
-type Backend = Pick<AdminBackend, "keys" | "erasure">;
+type Backend = Pick<AdminBackend, "keys" | "erasure" | "engine">;
 
 const reasonBytesMax = 500;
 
@@ -166,11 +167,13 @@ function rewriting({ keys }: Backend, changes: Changes): Rewriting {
   };
 }
 
-type Erasing = Pick<Implementation, "erase" | "getErasures" | "getErasureStatement">;
+type Erasing = Pick<Implementation, "erase" | "countKeys" | "getErasures" | "getErasureStatement">;
 
-function erasing({ erasure }: Backend, changes: Changes): Erasing {
+function erasing(backend: Backend, changes: Changes): Erasing {
+  const { erasure } = backend;
   return {
     erase: (request) => changes.run(request, "free", (id) => erasure.erase(id, request)),
+    countKeys: answering((request) => countKeys(backend, request)),
     getErasures: answering(async ({ id }) =>
       toMessage(GetErasuresResponseSchema, await erasure.status(id)),
     ),

@@ -183,12 +183,16 @@ async function restoreKeys(call: PastCall, request: proto.RestorePastKeysRequest
   const isRenamed = request.to !== undefined;
   if (isRenamed && (count > 1 || keys.length === 0)) throw invalid("a new name needs a single key");
   await call.requireReadable(keys);
+  let unmatched = [...prefixes.keys()];
   await call.read({ keys, prefixes }, async (page) => {
     const readable = await call.readable(page.keys);
+    const isFound = (prefix: Buffer): boolean =>
+      readable.some((key) => key.subarray(0, prefix.length).equals(prefix));
+    unmatched = unmatched.filter((at) => !isFound(prefixes[at]));
     for (const key of readable) call.noteAccess(key);
     await to.restore(page, readable);
   });
-  return { ...to.counts, missing: BigInt(to.unseen.size) };
+  return { ...to.counts, missing: BigInt(to.unseen.size), unmatchedPrefixes: unmatched };
 }
 
 export function pastHandlers(
