@@ -13,6 +13,7 @@ test("timing: timeouts use withTimeout, so Promise.race only waits for other wor
   expect(pathsWith(/\bPromise\.race\b/).sort()).toEqual([
     "src/backup/write/parts.ts", // The first of several uploads.
     "src/bin/strongroom.ts", // The last output, or a stop request.
+    "src/cli/client/modes.ts", // The end of the input, or of the connection.
     "src/cli/serve/serve.ts", // The work, or a stop request.
     "src/node/open.ts", // The node joins its group, or has to wait.
   ]);

@@ -12,6 +12,7 @@ const examples = `
 Examples:
   $ strongroom cli
   $ strongroom cli SET greeting "hello world"
+  $ strongroom cli --scan --pattern 'session:*'
   $ strongroom cli rediss://db.example.org:6380 --tls-ca ca.pem --user app GET greeting`;
 
 export function addClient(program: Command, context: CliContext, fail: () => void): void {
@@ -38,6 +39,14 @@ export function addClient(program: Command, context: CliContext, fail: () => voi
     .option("--tls-key <path>", "with --tls-cert: its private key")
     .option("--raw", "print the bytes of the replies (default unless the output is a terminal)")
     .option("--no-raw", "print replies with their types and quotes")
+    .option("-x", "read the last argument from the standard input")
+    .option("--eval <file>", "run this Lua script; the arguments are: KEY... , ARG...")
+    .option("--scan", "list the keys with SCAN")
+    .option("--pattern <glob>", "with --scan: only the keys that match")
+    .option("--count <n>", "with --scan: the COUNT of each call (default 1000)")
+    .option("-i <seconds>", "with --scan: the pause between two calls")
+    .option("--pipe", "send the standard input without waiting for replies, for bulk loading")
+    .option("--pipe-timeout <seconds>", "how long to wait for a reply at the end (default 30)")
     .addHelpText("after", examples)
     .action(async (command: string[], options: Options) => {
       assert(context.streams !== undefined, "the client needs the standard streams");

@@ -48,8 +48,13 @@ export class Connection {
    * @throws CLIENT_CONNECTION_LOST, or CLIENT_CONNECT_FAILED if the server has never replied.
    */
   call(words: readonly Word[]): Promise<Value> {
-    this.socket.write(encodeRequest(...words)).catch((error) => this.close(reasonOf(error)));
+    void this.send(encodeRequest(...words));
     return this.receive();
+  }
+
+  /** Resolves when the socket accepts more. A failure ends the connection, as `receive` reports. */
+  send(bytes: Uint8Array): Promise<void> {
+    return this.socket.write(bytes).catch((error) => this.close(reasonOf(error)));
   }
 
   /** Waits for the next reply or message. @throws like `call`. */

@@ -5,6 +5,7 @@
  * only for these reasons, such as `redis-cli ping` for a server with a password.
  * @module
  */
+
 import { unescape as percentDecode } from "node:querystring";
 import { isLoopback } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
@@ -12,17 +13,22 @@ import { withTimeout } from "../../base/timeout.ts";
 import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import { ReplyError, type Value } from "../../resp/values.ts";
 import { findClientPort, runningDataDirs } from "../../servers/admin/find.ts";
+import { camelCase } from "../../settings/spec.ts";
 import type { CliContext, Streams } from "../context.ts";
 import { endpointOf } from "../import/endpoint.ts";
 import { settingsOf } from "../settings/read.ts";
 import { formatReply, printable, rawReply } from "./format.ts";
+import { commandOf, type Job, jobOf, type Modes } from "./modes.ts";
 import { askPassword } from "./prompt.ts";
 import { runSession } from "./run.ts";
 import { Session, type SessionOptions, titleOf } from "./session.ts";
 
-const withValue = "-h -p -s -t -a --pass --user -u -n --cacert --cert --key --sni".split(" ");
+const withValue = [
+  ..."-h -p -s -t -a --pass --user -u -n --cacert --cert --key --sni".split(" "),
+  ..."--eval --pattern --count -i --pipe-timeout".split(" "),
+];
 const switches = [
-  ..."-e --raw --no-raw --tls --askpass -v --version --help".split(" "),
+  ..."-e -x --pipe --scan --raw --no-raw --tls --askpass -v --version --help".split(" "),
   // The client never warns, always follows redirections, and always verifies certificates.
   ..."--no-auth-warning -c --insecure -2".split(" "),
 ];
@@ -98,6 +104,14 @@ function targetOf(context: CliContext, given: Given): SessionOptions {
   };
 }
 
+function modesOf(given: Given): Modes {
+  const entries = Object.entries(given).map(([flag, text]) => [
+    camelCase(flag.replace(/^-+/, "")),
+    text,
+  ]);
+  return Object.fromEntries(entries);
+}
+
 function textOf(reply: Value, title: string, isRaw: boolean): Buffer | string {
   if (!isRaw) return `${formatReply(reply, title).join("\n")}\n`;
   const lines = rawReply(reply);
@@ -116,19 +130,19 @@ async function connect(session: Session, seconds: number): Promise<void> {
 async function runCommand(
   target: SessionOptions,
   { output, error }: Streams,
-  { given, command }: ReturnType<typeof parse>,
+  { given, work }: { readonly given: Given; readonly work: Job | readonly Buffer[] },
   isRaw: boolean,
 ): Promise<boolean> {
   const session = new Session({
     ...target,
     onRefusal: (reply) => void error.write(`${printable(reply.message)}\n`),
   });
-  const words = command.map((word) => Buffer.from(word));
   try {
     await connect(session, Number(given["-t"] ?? 0));
-    for await (const reply of session.run(words)) {
+    if (typeof work === "function") return await work(session);
+    for await (const reply of session.run(work)) {
       const fails = reply instanceof ReplyError && given["-e"] !== undefined;
-      const text = fails ? `${printable(reply.message)}\n` : textOf(reply, titleOf(words), isRaw);
+      const text = fails ? `${printable(reply.message)}\n` : textOf(reply, titleOf(work), isRaw);
       await new Promise((written) => (fails ? error : output).write(text, written));
       if (fails) return false;
     }
@@ -156,6 +170,9 @@ export async function runRedisCli(
   if (given["--askpass"]) given["-a"] = (await askPassword(streams)) ?? undefined;
   const target = targetOf(context, given);
   const isRaw = given["--raw"] === undefined ? !streams.output.isTTY : given["--raw"] === "yes";
-  if (command.length === 0) return runSession(target, streams, isRaw, []);
-  return runCommand(target, streams, { given, command }, isRaw);
+  const modes = modesOf(given);
+  const job = jobOf(context, streams, modes, { command, isRaw });
+  const work = job ?? (await commandOf(context, streams, modes, command));
+  if (job === null && work.length === 0) return runSession(target, streams, isRaw, []);
+  return runCommand(target, streams, { given, work }, isRaw);
 }

@@ -2,6 +2,7 @@
  * Runs `strongroom cli`: one command, the lines of the standard input, or a prompt.
  * @module
  */
+
 import { once } from "node:events";
 import { StrongroomError } from "../../base/errors.ts";
 import { splitInline } from "../../resp/inline.ts";
@@ -9,6 +10,7 @@ import { ReplyError, type Value } from "../../resp/values.ts";
 import type { Options } from "../admin/target.ts";
 import type { CliContext, Streams } from "../context.ts";
 import { formatReply, rawReply } from "./format.ts";
+import { commandOf, type Job, jobOf, type Modes } from "./modes.ts";
 import { askPassword, prompt } from "./prompt.ts";
 import { Session, type SessionOptions, titleOf } from "./session.ts";
 import { sessionOptionsOf } from "./target.ts";
@@ -109,30 +111,37 @@ async function logIn(session: Session, streams: Streams, mayLogInLater: boolean)
 }
 
 /** @returns false if the server has replied with an error, except at the prompt. */
-export function runClient(
+export async function runClient(
   context: CliContext,
   streams: Streams,
   options: Options,
   command: readonly string[],
 ): Promise<boolean> {
   const isRaw = Boolean(options.raw ?? !streams.output.isTTY);
-  return runSession(sessionOptionsOf(context, options), streams, isRaw, command);
+  const target = sessionOptionsOf(context, options);
+  const job = jobOf(context, streams, options as Modes, { command, isRaw });
+  const work = job ?? (await commandOf(context, streams, options as Modes, command));
+  return runSession(target, streams, isRaw, work);
 }
 
-/** @returns the same as `runClient`. */
+/**
+ * @param work - A job, or the words of a command. Without words, the commands come from the input.
+ * @returns the same as `runClient`.
+ */
 export async function runSession(
   target: SessionOptions,
   streams: Streams,
   isRaw: boolean,
-  command: readonly string[],
+  work: Job | readonly Buffer[],
 ): Promise<boolean> {
   const session = new Session(target);
   const runner = new Runner(session, streams, isRaw);
-  const isScript = command.length === 0 && !streams.input.isTTY;
+  const isScript = typeof work !== "function" && work.length === 0 && !streams.input.isTTY;
   try {
     await logIn(session, streams, isScript && target.database === "0");
     if (isScript) return await runner.script();
-    if (command.length > 0) return await runner.command(command.map((word) => Buffer.from(word)));
+    if (typeof work === "function") return await work(session);
+    if (work.length > 0) return await runner.command(work);
     await prompt(streams, session, (line) => runner.line(line));
     return true;
   } finally {
