@@ -141,6 +141,7 @@ test("groups: one command erases a tenant in all groups, with one certificate", 
   const asked = cluster.named("node-1") as ListedProcess;
   const erase = (line: string) => administer(asked, "erase", ...line.split(" "));
   for (const name of names) await client.set(`tenant:${name}`, "v");
+  expect(await erase("--prefix tenant: --dry-run")).toContain(`delete ${names.length} keys`);
   const output = await erase("--prefix tenant: --wait");
   expect(output).toContain(`deleted ${names.length} keys`);
   const remains = /not checked: the files and snapshots of etcd.*warning: .*KEKs? local:/s;

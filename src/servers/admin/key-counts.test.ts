@@ -3,6 +3,7 @@
 import { expect, test } from "vitest";
 import { openTestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
+import { TestQueues } from "../sqs/testing/harness.ts";
 import { countKeys } from "./key-counts.ts";
 
 test("key counts: the parts add up, and a key with two prefixes is one key", async () => {
@@ -22,4 +23,11 @@ test("key counts: the parts add up, and a key with two prefixes is one key", asy
   }
   expect(sums).toEqual([301, 1, 0, 301]);
   await node.close();
+});
+
+test("key counts: a queue counts under the name by which an erasure finds it", async () => {
+  await using sqs = await new TestQueues().open();
+  for (const name of ["kept", "tenant-1", "tenant-2"]) await sqs.create(name);
+  const request = { prefixes: [Buffer.from("sqs:tenant-")], database: 0, cursor: 0 };
+  expect(await countKeys(sqs.test.node, request)).toMatchObject({ keys: [2], done: true });
 });
