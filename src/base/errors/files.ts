@@ -304,9 +304,9 @@ export const fileErrors = {
     what: "a stored record is corrupted, so a key may be missing from this listing or query",
     kept: "a SCAN has returned all other keys, and they can still be read",
     todo:
-      "in a cluster, try again after the node has repaired itself. Otherwise overwrite the key or " +
-      "restore a backup (docs/operations/corruption.md), or accept the loss with `strongroom " +
-      "health --acknowledge store-corrupted`",
+      "in a cluster, try again after the node has repaired itself. Otherwise overwrite the key " +
+      "or restore a backup (docs/operations/corruption.md), or accept the loss with " +
+      "`strongroom health --acknowledge store-corrupted`",
   },
   STORE_KEY_COLLISION: {
     retryable: false,

@@ -7,7 +7,6 @@
  */
 import { StrongroomError } from "../../base/errors.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
-import type { ScrubFile } from "../api/scrub-file.ts";
 import type { RecordLoader } from "./record-loader.ts";
 
 /**
@@ -20,11 +19,17 @@ const positionBits = 32n;
 /** Visits the keys at a position, and returns the next one, which is 0 at the end. */
 export type ListingStep = (position: bigint, skipped: (physical: Buffer) => void) => bigint;
 
+/** The part of the scrubber's file that remembers the acceptance across restarts. */
+interface LossFile {
+  readonly record: { readonly corrupted: readonly number[]; readonly acceptedRecords: number };
+  save(changes: { acceptedRecords: number }): Promise<void>;
+}
+
 export class Losses {
   private readonly loader: Pick<RecordLoader, "corruptedRecords">;
-  private readonly file: ScrubFile;
+  private readonly file: LossFile;
 
-  constructor(loader: Losses["loader"], file: ScrubFile) {
+  constructor(loader: Losses["loader"], file: LossFile) {
     this.loader = loader;
     this.file = file;
   }

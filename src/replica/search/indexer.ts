@@ -335,8 +335,8 @@ export class Indexer implements ChangeObserver {
   }
 
   /**
-   * A document that is split in slices holds ten times its size in the heap, so there is only one at a time.
-   * The indexes that might begin another wait for it, and keep their places in the queue.
+   * A document that is split in slices holds ten times its size in the heap, so there is only one
+   * at a time. The indexes that might begin another wait, and keep their places in the queue.
    */
   private nextOf(due: readonly LocalIndex[]): LocalIndex {
     const splitting = this.all.find(({ index }) => index?.isSplitting);

@@ -50,7 +50,7 @@ test.for([
 const numbered = (count: number, separator = " "): string =>
   Array.from({ length: count }, (_, n) => `w${n}`).join(separator);
 
-test("long texts: many different words are added, replaced and removed in short steps", async () => {
+test("long texts: many different words are added and removed in short steps", async () => {
   const { client, indexed } = await openWith("FT.CREATE i SCHEMA t TEXT g TAG");
   client.node.node.engine.settings.set("search-bytes-max", String(2 ** 30));
   const steps: number[] = [];

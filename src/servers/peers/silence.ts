@@ -34,7 +34,7 @@ export class SilenceWatch {
     this.timer ??= setInterval(() => this.check(), checkMs).unref();
   }
 
-  /** Call for every sign of life. */
+  /** Call whenever bytes arrive. */
   heard(): void {
     this.silentChecks = 0;
   }

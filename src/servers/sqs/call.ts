@@ -125,7 +125,7 @@ export class Call {
   private readonly permission: QueueAction;
   /** After the call's own write, this node's data is recent enough even if it no longer leads. */
   private hasWritten = false;
-  /** The queues whose access the audit log has recorded. A long poll checks its queue repeatedly. */
+  /** The queues whose access has been recorded. A long poll checks its queue repeatedly. */
   private readonly recorded: string[] = [];
 
   constructor(

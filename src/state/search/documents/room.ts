@@ -4,7 +4,7 @@
  * @module
  */
 
-/** The bytes, elements or words of one document. All fields together get less than twice the limit. */
+/** Counts bytes, elements or words. All fields together get at most twice the limit. */
 export class Room {
   /** True once something has not fitted. */
   isExceeded = false;
