@@ -4,7 +4,7 @@
  */
 
 import { Command, CommanderError } from "commander";
-import { StrongroomError } from "../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { kekForms } from "../crypto/kek/spec.ts";
 import { crashStatus } from "../platform/process/exit.ts";
 import { isService } from "../platform/process/systemd.ts";
@@ -298,7 +298,9 @@ export async function run<Node extends ServedNode>(
       // The Debian package's systemd unit does not restart the node after this status.
       const isFinal =
         isService(on.context.environment) &&
-        [ofSettings, ofMachine].some((one) => one.test(error.code));
+        [ofSettings, ofMachine].some((one) => one.test(error.code)) &&
+        // A key service that has been restored or lags behind may unwrap the member file later.
+        !isStrongroomError(error.cause, "KEY_WRAP_DAMAGED");
       return isFinal && !error.retryable ? exitStatus.misconfigured : exitStatus.refused;
     }
     on.context.err(JSON.stringify({ crash: loggableFields(error) }));

@@ -70,7 +70,7 @@ export async function makeKeys(
   // it is needed.
   if (broken !== null) throw broken;
   const plan = (): Promise<FirstKeys> => planFirstKeys({ random, keks, nodeId });
-  const { document, deks } = await waitForKek(plan, waiting);
+  const { document, deks } = await waitForKek(plan, waiting && { ...waiting, awaits: "outages" });
   moveToKeystore(deks, keystore);
   return { ...document, featureLevel };
 }

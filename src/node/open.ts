@@ -18,7 +18,7 @@ import { historiesDiffer } from "../control/document.ts";
 import { identityOf } from "../control/planning.ts";
 import type { Position } from "../control/positions.ts";
 import { checkLogLength, confirmReplayed } from "../control/reconcile.ts";
-import { waitForKek } from "../crypto/kek/kek-retry.ts";
+import { type AwaitedFailures, waitForKek } from "../crypto/kek/kek-retry.ts";
 import { type KekSet, openKeks } from "../crypto/kek/kek-set.ts";
 import { deadlineError } from "../key-management/erasure/schedule.ts";
 import { checkLockable } from "../key-management/kek-lock.ts";
@@ -151,8 +151,17 @@ class Opening {
     return deadlineError(options, keepMs, storeBytes);
   }
 
+  /** A new database has nothing to unlock, so an unusable KEK indicates a configuration error. */
+  private awaitedFailures(awaitsKeyService = false): AwaitedFailures {
+    const { options, disk, cluster } = this.system;
+    const hasData = holdsData(disk, options.dataDir);
+    if (hasData && options.lockWithoutKekMs !== undefined) return "revocations";
+    return awaitsKeyService && (hasData || cluster !== null) ? "refusals" : "outages";
+  }
+
   /** Opens the KEKs, and locks the data directory. */
   private async claim({
+    awaitsKeyService,
     openKek,
     locked,
   }: NodeDeps): Promise<{ deps: KeyMaterialDeps; kekSet: KekSet }> {
@@ -161,10 +170,7 @@ class Opening {
     checkLockable(options);
     const impossible = this.deadlineError(0);
     if (impossible !== null) throw impossible;
-    // A new database has nothing to unlock, so an unusable KEK indicates a configuration error.
-    const awaitsRevoked =
-      options.lockWithoutKekMs !== undefined && holdsData(disk, options.dataDir);
-    const waiting = { scheduler, alarm, stopping, awaitsRevoked };
+    const waiting = { scheduler, alarm, stopping, awaits: this.awaitedFailures(awaitsKeyService) };
     const opening = () => openKeks(options.keks, openKek);
     const kekSet = await waitForKek(opening, waiting);
     closers.push(() => kekSet.close());

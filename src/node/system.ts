@@ -75,6 +75,8 @@ export interface NodeDeps {
   readonly crashed?: (error: StrongroomError) => void;
   /** If false, the node does not check its KEKs periodically. Only tests turn this off. */
   readonly checksKeks?: boolean;
+  /** If true, the start of an existing database also waits while its key service refuses. */
+  readonly awaitsKeyService?: boolean;
   /** Opens the KEK that a spec describes. */
   readonly openKek?: OpenKek;
   /** True once the node has been asked to stop, which cancels a startup that is waiting. */

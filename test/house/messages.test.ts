@@ -33,6 +33,7 @@ const exceptions: Readonly<Record<string, readonly string[]>> = {
     "src/platform/net/proxy.ts",
     "src/storage/log/etcd/client/channel.ts",
   ],
+  "Google has one code for a disabled key and for other failures": ["src/crypto/kek/gcp/errors.ts"],
   "a name is not printed twice": ["src/cli/keys/status.ts", "src/servers/admin/doctor/etcds.ts"],
   "the audit record quotes the file and the offset": ["src/replica/scrubber.ts"],
 };

@@ -4,12 +4,12 @@
 // SoftHSM token.
 
 import { execFileSync } from "node:child_process";
-import { cpSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, test, vi } from "vitest";
 import { patternsOf } from "../../src/cli/scan.ts";
 import { TransitServer } from "../../src/crypto/kek/vault/testing/server.ts";
-import { pause } from "../../src/platform/testing/wait.ts";
+import { pause, until } from "../../src/platform/testing/wait.ts";
 import { whileOpen } from "../support/in-process.ts";
 import { scanData } from "../support/inner-files.ts";
 import { untilReady } from "../support/program.ts";
@@ -144,7 +144,7 @@ test("a waiting start can be stopped, and a kill does no harm", async () => {
   await whileOpen(server, () => expectKeys(server, "before"));
 });
 
-test("a permanent error of the vault refuses the start with its own code", async () => {
+test("a refusal of the vault fails the library with its code, but a server waits", async () => {
   const vault = await startVault();
   const server = await stoppedNodeOf(vault);
   for (const [fault, code] of [
@@ -156,11 +156,41 @@ test("a permanent error of the vault refuses the start with its own code", async
     await vault.fail(fault);
     await expect(whileOpen(server)).rejects.toThrow(`[${code}]`);
   }
-  const { status, output } = await server.refused();
-  expect(status, output).toBe(1);
-  expect(output).toContain("[KEK_REFUSED]");
+  await server.spawn();
+  await server.untilPrinted("startup is waiting: [KEK_REFUSED]");
   await vault.calm();
-  await whileOpen(server, () => expectKeys(server, "before"));
+  await untilReady(server);
+  await expectKeys(server, "before");
+  expect((await server.stop()).status).toBe(0);
+});
+
+test("systemd hears why a node waits, and SIGHUP repeats a rejected login", async () => {
+  const vault = await startVault();
+  const folder = temporaryFolder();
+  const notifier = `#!/bin/sh\necho "$@" >>"$NOTIFY_SOCKET"\n`;
+  writeFileSync(join(folder, "systemd-notify"), notifier, { mode: 0o700 });
+  const messages = join(folder, "messages");
+  writeFileSync(messages, "");
+  const PATH = `${folder}:${process.env.PATH}`;
+  const environment = { NOTIFY_SOCKET: messages, PATH, VAULT_SECRET_ID: "secret" };
+  const server = new Server({ environment });
+  server.spec = `${nodeOf(vault, false).spec}?auth=approle&role=role`;
+  // A new database does not wait.
+  expect(await server.refused()).toMatchObject({ status: 78 });
+  vault.logins.set("role", "secret");
+  await (await server.start()).stop();
+  vault.logins.clear();
+  await server.spawn();
+  const told = (): string => readFileSync(messages, "utf8");
+  await until(() => told().split("--status=startup is waiting: [KEK_DENIED]").length > 3);
+  expect(vault.failedLogins.get("role")).toBe(1);
+  vault.logins.set("role", "secret");
+  server.process?.signal("SIGHUP");
+  await until(() => told().endsWith("--ready --status=\n"));
+  await server.stop();
+  // Neither does a mistyped key.
+  server.spec = server.spec.replace("?", "x?");
+  expect(await server.refused()).toMatchObject({ status: 78 });
 });
 
 test("the token is in no file and in no output", async () => {
@@ -198,9 +228,11 @@ test("pkcs11: a node with a key in a token survives kill and restart", {
   await expectKeys(server, "before");
   await server.stop();
   writeFileSync(join(folder, "pin"), "0000");
-  const { status, output } = await server.refused();
-  expect(status, output).toBe(1);
-  expect(output).toContain("[KEK_DENIED]");
+  await server.spawn();
+  await server.untilPrinted("it is not tried again");
+  writeFileSync(join(folder, "pin"), "73501964");
+  await untilReady(server);
+  expect((await server.stop()).status).toBe(0);
 });
 
 function tokenIn(folder: string): Record<string, string> {

@@ -60,7 +60,7 @@ test("systemd: a node reports that it is ready, and ends with 78 after a wrong K
   writeFileSync(join(folder, "systemd-notify"), script, { mode: 0o700 });
   const environment = { NOTIFY_SOCKET: "@test", PATH: `${folder}:${process.env.PATH}` };
   const server = await new Server({ environment, password: "secret" }).start();
-  await expect.poll(() => readFileSync(told, "utf8")).toBe("@test --ready \n");
+  await expect.poll(() => readFileSync(told, "utf8")).toBe("@test --ready --status= \n");
   await server.stop();
   const refusal = (code: string) => ({ status: 78, output: expect.stringContaining(code) });
   server.flags = ["--admin-tls-cert", told, "--admin-tls-key", told];

@@ -218,7 +218,7 @@ export const keyErrors = {
   KEK_CREDENTIALS: {
     retryable: false,
     what: "the credentials for the KMS are missing or not valid",
-    kept: "no request was sent, and nothing was decrypted or changed",
+    kept: "nothing was decrypted or changed",
     todo: "set the credentials for this kind of KEK as described in docs/operations/keks.md",
   },
   KEK_DENIED: {

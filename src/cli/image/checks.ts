@@ -6,6 +6,7 @@
  */
 import { resolve } from "node:path";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { shownPath } from "../../crypto/kek/shown-path.ts";
 import { isSystemError } from "../../platform/disk/path-errors.ts";
 import type { Container, ForeignDirectory } from "../../platform/process/container.ts";
 import type { CliContext } from "../context.ts";
@@ -89,7 +90,7 @@ function checkKek(context: ImageContext, settings: Settings, start: Start): void
   if (settings["accept-risk"].includes("kek-with-data")) return;
   for (const file of settings.kek.flatMap((spec) => keyFileOf(spec, environment) ?? []))
     if (isOnVolumeOf(container, settings["data-dir"], file))
-      throw new StrongroomError("KEK_ON_DATA_VOLUME", file);
+      throw new StrongroomError("KEK_ON_DATA_VOLUME", shownPath(file));
 }
 
 /** The images of Redis and Valkey turn protected mode off, so their users may not know of it. */

@@ -22,7 +22,7 @@ import {
 } from "../../cluster/machines/member-file.ts";
 import { vacancyReply } from "../../cluster/machines/vacancy.ts";
 import { systemDeps } from "../../crypto/kek/deps.ts";
-import { type KekWaiting, waitForKek } from "../../crypto/kek/kek-retry.ts";
+import { type AwaitedFailures, type KekWaiting, waitForKek } from "../../crypto/kek/kek-retry.ts";
 import { type KekSet, openKeks } from "../../crypto/kek/kek-set.ts";
 import { openKek } from "../../crypto/kek/open.ts";
 import { removeTree } from "../../node/restore/new-directory.ts";
@@ -32,6 +32,7 @@ import { keyringGroup } from "../../replica/api/data-directory.ts";
 import type { MemberFile, NewAuthority } from "../../replica/api/machine-api.ts";
 import type { CliContext } from "../context.ts";
 import { type Logger, openLogger } from "../serve/logger.ts";
+import { showWaiting } from "../serve/service-status.ts";
 import type { Settings } from "../settings/resolve.ts";
 import { keksOf } from "../verify/command.ts";
 import type { MachineRequest, MachineSettings } from "./request.ts";
@@ -164,25 +165,42 @@ export class Host {
     return request.options.defaultKeyFile ? keksOf(context, settings) : settings.kek;
   }
 
+  /** An operator who sets up or recovers a machine is waiting to hear of a refusal. */
+  private get awaitedFailures(): AwaitedFailures {
+    const { context, settings, request } = this;
+    if (context.disk.status(memberFilePath(this.etcdDir)) === null) return "outages";
+    if (settings["lock-without-kek"] !== undefined) return "revocations";
+    return request.command === "recover" || request.options.setupOnly ? "outages" : "refusals";
+  }
+
   /** Opens the KEKs for `work`, and waits for a key service as a node does. @throws KEK_*. */
   withKeks<T>(work: (set: KekSet, waiting: KekWaiting) => Promise<T>): Promise<T> {
-    const { context, settings, request, signal, kekSpecs: specs } = this;
+    const { request, signal, kekSpecs: specs } = this;
     const progress = { text: "waiting for a key service" };
     const alarm: Alarm = (event, _error, detail) => {
       progress.text = detail ?? progress.text;
       this.logger.error({ event }, detail);
+      showWaiting(progress.text, this.logger);
     };
-    const isKnown = context.disk.status(memberFilePath(this.etcdDir)) !== null;
-    const awaitsRevoked = isKnown && settings["lock-without-kek"] !== undefined;
     const stopping = (): boolean => signal.aborted;
-    const attempt = async (): Promise<T> => {
+    const waiting = {
+      scheduler: keepAliveScheduler,
+      alarm,
+      stopping,
+      awaits: this.awaitedFailures,
+    };
+    // The KEKs stay open between attempts, because opening them forgets rejected credentials.
+    const run = async (): Promise<T> => {
       if (specs.length === 0) throw new StrongroomError("KEK_NOT_CONFIGURED");
       const deps = { ...systemDeps(), environment: { ...request.environment } };
-      const set = await openKeks(specs, (spec) => openKek(spec, deps));
-      return work(set, waiting).finally(() => set.close());
+      const set = await waitForKek(() => openKeks(specs, (spec) => openKek(spec, deps)), waiting);
+      const attempt = async (): Promise<T> => {
+        await set.retry();
+        return work(set, waiting);
+      };
+      return waitForKek(attempt, waiting).finally(() => set.close());
     };
-    const waiting = { scheduler: keepAliveScheduler, alarm, stopping, awaitsRevoked };
-    const result = abortable(waitForKek(attempt, waiting), signal);
+    const result = abortable(run(), signal);
     // Until the lock is taken, the ports may belong to another supervisor.
     return this.lock === null ? result : withWaitingPorts(this, progress, result);
   }

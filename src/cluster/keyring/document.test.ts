@@ -166,3 +166,17 @@ test("document: an outage or a stop does not count as a refusal", () => {
   const codes = [refused, "KEK_UNAVAILABLE", "NODE_STOPPING"] as const;
   expect(codes.filter((code) => isRefusal(new StrongroomError(code)))).toEqual([refused]);
 });
+
+test.each([
+  ["KEK_DENIED", false],
+  ["KEK_CREDENTIALS", false],
+  ["KEK_REFUSED", false],
+  ["KEK_DISABLED", true],
+  ["KEK_WRONG", true],
+] as const)("document: %s of a key service counts as a refusal: %s", async (code, isFinal) => {
+  using unwrap = vi.spyOn(keks[0], "unwrap");
+  unwrap.mockRejectedValue(new StrongroomError(code));
+  const expected = { place, cluster: null, floor: 0, encryption: "on" } as const;
+  const error = await acceptDocument(bytes, expected, { keks, primitives }).catch((one) => one);
+  expect([error instanceof StrongroomError, isRefusal(error)]).toEqual([true, isFinal]);
+});

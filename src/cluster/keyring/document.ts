@@ -214,6 +214,16 @@ interface AcceptDeps {
 }
 
 /**
+ * These errors of a key service say nothing about a keyring. As a final refusal, a passing one
+ * would be remembered, or make the leader overwrite a newer keyring.
+ */
+function unlessVerdict(cause: unknown): never {
+  const ofAccess = ["KEK_CREDENTIALS", "KEK_DENIED", "KEK_UNTRUSTED"] as const;
+  if (!isStrongroomError(cause, ...ofAccess, "KEK_NOT_FOUND", "KEK_REFUSED")) throw cause;
+  throw new StrongroomError("KEK_UNAVAILABLE", cause.message, { cause, todo: cause.todo });
+}
+
+/**
  * Decides whether a group's keyring, as read from etcd, can be trusted. The function unwraps only
  * the group's active peer key, and verifies the keyring's MAC with it. Wrapping binds each key to
  * its id, its purpose and the cluster id. Without a key-encryption key (KEK), an attacker therefore
@@ -241,7 +251,7 @@ export async function acceptDocument(
   try {
     if (clear !== null) keystore.add(keyId, "index", clear.raw);
     const wrapped = wrappedDeks(document.keys).filter((key) => key.keyId === keyId);
-    moveToKeystore(await unwrapAll(wrapped, document.cluster, keks), keystore);
+    moveToKeystore(await unwrapAll(wrapped, document.cluster, keks).catch(unlessVerdict), keystore);
     if (!sameTag(encodeDocument(document, place, { keystore, primitives }), bytes))
       refuse("its MAC is invalid");
     return { document, secret: peerSecretOf(keystore, keyId) };

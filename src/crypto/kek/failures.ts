@@ -67,10 +67,12 @@ export function withoutCause({ error, ...rest }: Failure): Failure {
   return { ...rest, error: new StrongroomError(error.code, error.detail) };
 }
 
-/** The error code for an HTTP status other than success. */
+/**
+ * The error code for an HTTP status other than success. A 404 may come from any proxy on the way,
+ * so only a provider that recognizes its service's response reports a missing key.
+ */
 function statusCode(status: number): ErrorCode {
   if (status === 401 || status === 403) return "KEK_DENIED";
-  if (status === 404) return "KEK_NOT_FOUND";
   if (status >= 500 || passingStatuses.has(status)) return "KEK_UNAVAILABLE";
   return "KEK_REFUSED";
 }

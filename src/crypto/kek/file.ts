@@ -10,6 +10,7 @@ import type { ReadStatus, Volumes } from "../../base/ports.ts";
 import { isPrivate, judged } from "../../platform/disk/secret-file.ts";
 import { kekBytes } from "./local.ts";
 import { unavailableIfStalled } from "./secrets.ts";
+import { shownPath } from "./shown-path.ts";
 
 /** Allowed modes: read access for the owner or a trusted group, write access only for the owner. */
 const modes: readonly number[] = [0o600, 0o400, 0o640, 0o440];
@@ -46,16 +47,17 @@ function checkKeyFile(path: string, status: ReadStatus): void {
     throw new StrongroomError("KEK_SIZE", `${path} has ${status.bytes} bytes, not ${kekBytes}`);
 }
 
-function asKekError(path: string, error: unknown): unknown {
+/** The system's error is not kept as the cause, because it quotes the path. */
+function asKekError(given: string, error: unknown): unknown {
   if (error instanceof StrongroomError) return unavailableIfStalled(error);
   const code = String((error as NodeJS.ErrnoException | null)?.code ?? "");
-  const options = { cause: error };
+  const path = shownPath(given);
   if (code === "ENOENT" || code === "ENOTDIR")
-    return new StrongroomError("KEK_MISSING", `${path} does not exist`, options);
+    return new StrongroomError("KEK_MISSING", `${path} does not exist`);
   if (code === "EACCES" || code === "EPERM")
-    return new StrongroomError("KEK_PERMISSIONS", `this user cannot read ${path}`, options);
+    return new StrongroomError("KEK_PERMISSIONS", `this user cannot read ${path}`);
   // A socket (ENXIO) or a device without a driver (ENODEV) is not a key file.
   if (code === "ENXIO" || code === "ENODEV")
-    return new StrongroomError("KEK_PERMISSIONS", `${path} is not a regular file`, options);
-  return new StrongroomError("KEK_UNAVAILABLE", `${path} cannot be read (${code})`, options);
+    return new StrongroomError("KEK_PERMISSIONS", `${path} is not a regular file`);
+  return new StrongroomError("KEK_UNAVAILABLE", `${path} cannot be read (${code})`);
 }

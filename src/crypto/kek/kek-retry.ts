@@ -1,8 +1,8 @@
 /**
- * Retries with backoff and raises an alarm while a KEK service is unreachable at startup, because
- * such outages are usually short. A permanent error aborts startup, unless the node is configured
- * to lock without a KEK, since the KEK's owner may undo a revocation. Hazard: a waiting node must
- * remain stoppable.
+ * Retries with backoff and raises an alarm while no KEK works at startup. Hazards: a key service
+ * does not say whether a refusal will last, and a service manager does not restart a node that has
+ * blamed its settings. An ingress without a rule, a clock that has not been set and a locked role
+ * all look permanent, and pass by themselves. A waiting node must also remain stoppable.
  * @module
  */
 
@@ -16,6 +16,7 @@ import {
   retry,
   stoppable,
 } from "../../base/retry.ts";
+import { UnsetCredentials } from "./secrets.ts";
 
 const backoff = exponentialBackoff(200, 10_000);
 
@@ -25,15 +26,31 @@ const backoff = exponentialBackoff(200, 10_000);
  */
 export const rateLimitRetries = { backoff: exponentialBackoff(1000, 10_000), deadlineMs: 120_000 };
 
-/** The errors that indicate that a KEK's owner has revoked it. */
-const revocations = new Set<ErrorCode>([
+/** The errors that can end without a change to the node's settings. */
+const refusals = new Set<ErrorCode>([
   "KEK_DISABLED",
   "KEK_DENIED",
   "KEK_CREDENTIALS",
   "KEK_NOT_FOUND",
   "KEK_REFUSED",
-  "KEK_MISSING",
+  "KEK_UNSUITABLE",
+  "KEK_UNTRUSTED",
 ]);
+
+/**
+ * What a start waits for. Each value includes the earlier ones.
+ * - `outages`: a service that does not respond. For new databases, commands and the library.
+ * - `refusals`: any error of a key service. For a server whose database exists.
+ * - `revocations`: a missing key file as well. For a database with `lock-without-kek`.
+ */
+export type AwaitedFailures = "outages" | "refusals" | "revocations";
+
+function isAwaited(error: Error, awaits: AwaitedFailures): boolean {
+  if (!isStrongroomError(error)) return false;
+  if (error.retryable) return true;
+  if (error.code === "KEK_MISSING") return awaits === "revocations";
+  return awaits !== "outages" && refusals.has(error.code) && !(error instanceof UnsetCredentials);
+}
 
 export interface KekWaiting {
   readonly scheduler: Scheduler;
@@ -41,8 +58,8 @@ export interface KekWaiting {
   readonly alarm: Alarm;
   /** True once the node has been asked to stop. */
   readonly stopping: () => boolean;
-  /** If true, also wait for a KEK that is disabled, denied or missing. */
-  readonly awaitsRevoked?: boolean;
+  /** Default: `outages`. */
+  readonly awaits?: AwaitedFailures;
 }
 
 /**
@@ -52,12 +69,10 @@ export interface KekWaiting {
  */
 export async function waitForKek<T>(work: () => Promise<T>, waiting?: KekWaiting): Promise<T> {
   if (waiting === undefined) return work();
-  const { scheduler, alarm, stopping, awaitsRevoked = false } = waiting;
+  const { scheduler, alarm, stopping, awaits = "outages" } = waiting;
   const policy: RetryPolicy = {
     backoff,
-    retryIf: (error) =>
-      isStrongroomError(error) &&
-      (error.retryable || (awaitsRevoked && revocations.has(error.code))),
+    retryIf: (error) => isAwaited(error, awaits),
     onRetry: (error) => alarm("kek-unavailable", error, `startup is waiting: ${error.message}`),
   };
   return retry({ scheduler: stoppable(scheduler, stopping) }, policy, () => work());

@@ -12,6 +12,7 @@ import { isStall } from "../../platform/volumes/volumes.ts";
 import { type KekHealth, probeKek } from "./health.ts";
 import { openKek as openProvider } from "./open.ts";
 import type { KekProvider } from "./provider.ts";
+import { forgetRejections } from "./rejections.ts";
 import { absoluteSpec, splitSpec } from "./spec.ts";
 
 export type OpenKek = (spec: string) => Promise<KekProvider>;
@@ -257,6 +258,7 @@ export class KekSet {
  * @throws KEK_SPEC_INVALID, KEK_PERMISSIONS; any KEK_* if no KEK could be opened.
  */
 export async function openKeks(specs: readonly string[], openKek?: OpenKek): Promise<KekSet> {
+  forgetRejections();
   const set = new KekSet(openKek);
   await set.configure(specs);
   const first = set.broken[0];

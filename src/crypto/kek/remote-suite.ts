@@ -28,9 +28,15 @@ const faultCodes = {
   disabled: "KEK_DISABLED",
   /** A response that is not from this service. */
   garbage: "KEK_REFUSED",
+  /** The 404 of an ingress without a rule for the service, and the 400 of a proxy. */
+  unrouted: "KEK_REFUSED",
+  malformed: "KEK_REFUSED",
 } as const;
 
 export type Fault = keyof typeof faultCodes;
+
+/** A service that is reached over HTTP can fail in all of these ways. */
+export const httpFaults = Object.keys(faultCodes) as Fault[];
 
 /** A server that can simulate failures. */
 export interface RemoteHarness {
@@ -168,8 +174,7 @@ function lasting(on: On): void {
   test("a permanent failure has its own code, no retries, and reveals no secret", async () => {
     await on(async (peer, kek) => {
       const wrapped = await kek.wrap(dek(), binding);
-      for (const fault of ["denied", "missing", "disabled", "garbage"] as const) {
-        if (!peer.faults.includes(fault)) continue;
+      for (const fault of peer.faults.filter((one) => faultCodes[one] !== "KEK_UNAVAILABLE")) {
         await peer.fail(fault, Number.POSITIVE_INFINITY);
         const code = faultCodes[fault];
         const works = [() => kek.unwrap(wrapped, binding), () => kek.wrap(dek(), binding)];

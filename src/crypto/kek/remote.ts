@@ -8,7 +8,7 @@
  * @module
  */
 import { assert } from "../../base/assert.ts";
-import { StrongroomError } from "../../base/errors.ts";
+import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { isRetryable } from "../../base/retry.ts";
 import { dekBytes, type KekProvider, type Renewal, wrapBytesMax } from "./provider.ts";
 import { type Attempt, Caller, type Failure, type RetryDeps } from "./retry.ts";
@@ -40,6 +40,8 @@ export interface RemoteKms {
   readonly renewal?: { isDue(): boolean; run(attempt: Attempt): Promise<void> } | null;
   /** Classifies an error. Not called for a StrongroomError, which is already classified. */
   judge(error: unknown, operation: KmsOperation): Failure;
+  /** Makes the next request read its credentials and authorities again, if they are cached. */
+  forgetCredentials?(): void;
   close(): void;
 }
 
@@ -113,16 +115,24 @@ export class RemoteKek implements KekProvider {
     this.#open = false;
   }
 
-  #call<T>(operation: KmsOperation, work: (attempt: Attempt) => Promise<T>): Promise<T> {
-    return this.#caller.call(work, (cause) => {
-      const failure = this.#kms.judge(cause, operation);
-      const { error } = failure;
-      // The caller names the KEK itself when it gives up on a temporary failure.
-      if (isRetryable(error)) return failure;
-      const detail = `${operationNames[operation]} ${this.id}: ${error.detail}`;
-      const options = error.cause === undefined ? {} : { cause: error.cause };
-      return { ...failure, error: new StrongroomError(error.code, detail, options) };
-    });
+  async #call<T>(operation: KmsOperation, work: (attempt: Attempt) => Promise<T>): Promise<T> {
+    try {
+      return await this.#caller.call(work, (cause) => this.#judge(cause, operation));
+    } catch (error) {
+      if (isStrongroomError(error, "KEK_CREDENTIALS", "KEK_DENIED", "KEK_UNTRUSTED"))
+        this.#kms.forgetCredentials?.();
+      throw error;
+    }
+  }
+
+  #judge(cause: unknown, operation: KmsOperation): Failure {
+    const failure = this.#kms.judge(cause, operation);
+    const { error } = failure;
+    // The caller names the KEK itself when it gives up on a temporary failure.
+    if (isRetryable(error)) return failure;
+    const detail = `${operationNames[operation]} ${this.id}: ${error.detail}`;
+    const options = error.cause === undefined ? {} : { cause: error.cause };
+    return { ...failure, error: new StrongroomError(error.code, detail, options) };
   }
 }
 

@@ -115,8 +115,7 @@ test("failures: every status has its code", () => {
   for (const status of [408, 412, 425, 429, 472, 473, 500, 502, 503, 504])
     expect(code(status), String(status)).toBe("KEK_UNAVAILABLE");
   expect([401, 403].map(code)).toEqual(["KEK_DENIED", "KEK_DENIED"]);
-  expect(code(404)).toBe("KEK_NOT_FOUND");
-  for (const status of [300, 307, 400, 405, 409]) expect(code(status)).toBe("KEK_REFUSED");
+  for (const status of [300, 307, 400, 404, 405, 409]) expect(code(status)).toBe("KEK_REFUSED");
 });
 
 test("failures: broken connections are temporary, untrusted certificates are permanent", () => {

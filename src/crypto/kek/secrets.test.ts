@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { systemVolumes } from "../../platform/volumes/volumes.ts";
-import { readSecretText } from "./secrets.ts";
+import { readSecretText, takeSecret } from "./secrets.ts";
 
 test("credentials: files above 64 KiB are refused", async () => {
   const directory = mkdtempSync(join(tmpdir(), "strongroom-secrets-"));
@@ -25,4 +25,13 @@ test("credentials: files above 64 KiB are refused", async () => {
   } finally {
     rmSync(directory, { recursive: true });
   }
+});
+
+test("credentials: a missing file may appear, unlike a contradiction in the settings", async () => {
+  const take = (environment: Record<string, string>) =>
+    takeSecret({ environment, volumes: systemVolumes }, "SECRET");
+  await expect(take({ SECRET_FILE: "/nonexistent" })).rejects.toThrow("KEK_CREDENTIALS");
+  await expect(take({ SECRET_FILE: "/nonexistent", SECRET: "s" })).rejects.toThrow(
+    "CONFIG_INVALID",
+  );
 });

@@ -9,6 +9,7 @@ import type { BlockingFiles, ReadStatus, Volumes } from "../../base/ports.ts";
 import { isPrivate, judged } from "../../platform/disk/secret-file.ts";
 import { type Environment, takeVariable } from "../../platform/process/variables.ts";
 import { withFetchedFiles } from "../../platform/volumes/prefetch.ts";
+import { shownPath } from "./shown-path.ts";
 
 const secretBytesMax = 64 * 1024;
 /** A bundle of all public authorities has about 200 KiB. */
@@ -25,6 +26,13 @@ interface SecretRules {
   readonly bytesMax?: number;
 }
 
+/** The settings name no credentials, so unlike a missing file, this lasts until a restart. */
+export class UnsetCredentials extends StrongroomError {
+  constructor(detail: string) {
+    super("KEK_CREDENTIALS", detail);
+  }
+}
+
 /** A volume that hangs says nothing about its files, so it must not look like a revocation. */
 export function unavailableIfStalled(error: unknown): unknown {
   if (!isStrongroomError(error, "VOLUME_STALLED")) return error;
@@ -38,12 +46,20 @@ export function withKekFiles<T>(volumes: Volumes, parse: (files: BlockingFiles) 
   });
 }
 
-/** See `takeVariable`. @throws also KEK_UNAVAILABLE. */
+/**
+ * See `takeVariable`.
+ * @throws also KEK_UNAVAILABLE; KEK_CREDENTIALS for a file that an agent may still have to write.
+ */
 export function takeSecret(
   { environment, volumes }: { readonly environment: Environment; readonly volumes: Volumes },
   name: string,
 ): Promise<string | null> {
-  return withKekFiles(volumes, (files) => takeVariable(environment, [name], files));
+  return withKekFiles(volumes, (files) => takeVariable(environment, [name], files)).catch(
+    (error) => {
+      if (!isStrongroomError(error, "CONFIG_UNREADABLE")) throw error;
+      throw new StrongroomError("KEK_CREDENTIALS", error.detail);
+    },
+  );
 }
 
 /**
@@ -64,7 +80,7 @@ export async function readSecretText(
   } catch (error) {
     if (error instanceof StrongroomError) throw unavailableIfStalled(error);
     const code = String((error as NodeJS.ErrnoException | null)?.code ?? "unreadable");
-    throw new StrongroomError("KEK_CREDENTIALS", `${path}: ${code}`, { cause: error });
+    throw new StrongroomError("KEK_CREDENTIALS", `${shownPath(path)}: ${code}`);
   }
   const text = bytes.toString("utf8").trim();
   bytes.fill(0);

@@ -16,6 +16,10 @@ interface AwsSettings {
   /** Path of a PEM file that replaces the default certificate authorities. */
   readonly caBundle: string | null;
   readonly s3Endpoint: string | null;
+  /** Set for KMS alone. */
+  readonly kmsEndpoint: string | null;
+  /** Set for all services. */
+  readonly genericEndpoint: string | null;
   /** One of `path`, `virtual` or `auto`. The value is not validated. */
   readonly s3Addressing: string | null;
 }
@@ -73,7 +77,13 @@ export function awsSettings(
     variable("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL") ??
     config.get(`services ${setting("services")}/s3.endpoint_url`) ??
     setting("endpoint_url");
+  const kmsEndpoint =
+    variable("AWS_ENDPOINT_URL_KMS") ??
+    config.get(`services ${setting("services")}/kms.endpoint_url`) ??
+    null;
   return {
+    kmsEndpoint: ignoresEndpoints?.toLowerCase() === "true" ? null : kmsEndpoint,
+    genericEndpoint: variable("AWS_ENDPOINT_URL") ?? setting("endpoint_url"),
     region: variable("AWS_REGION", "AWS_DEFAULT_REGION") ?? setting("region"),
     caBundle: inHome(variable("AWS_CA_BUNDLE") ?? setting("ca_bundle")),
     s3Endpoint: ignoresEndpoints?.toLowerCase() === "true" ? null : endpoint,

@@ -2,11 +2,13 @@
  * A KEK in AWS KMS. `Encrypt` and `Decrypt` receive the binding as encryption context, which KMS
  * authenticates and shows in CloudTrail. Each call specifies the key, so a DEK that was wrapped by
  * another key in the account cannot be unwrapped. The SDK's own retries are off, because they would
- * ignore our time limits. See the AWS KMS API Reference: Encrypt, Decrypt, DescribeKey.
+ * ignore our time limits. An endpoint that is set for all of AWS's services is ignored, because it
+ * usually names the backup's service, which must never receive the data keys. See the AWS KMS API
+ * Reference: Encrypt, Decrypt, DescribeKey.
  * @module
  */
 
-import type { KMSClient } from "@aws-sdk/client-kms";
+import type { KeyMetadata, KMSClient } from "@aws-sdk/client-kms";
 import { StrongroomError } from "../../../base/errors.ts";
 import { httpsAgent } from "../../../platform/net/agents.ts";
 import { awsSettings, probeWebIdentity } from "../../../platform/net/aws-settings.ts";
@@ -21,6 +23,18 @@ import { takeSecret, unavailableIfStalled, withKekFiles } from "../secrets.ts";
 import { type AwsSpec, parseAwsSpec } from "./spec.ts";
 
 const contextName = "strongroom";
+const ignoredEndpoint =
+  "AWS_ENDPOINT_URL and a profile's endpoint_url do not apply to KMS: use AWS_ENDPOINT_URL_KMS " +
+  "or the KEK's endpoint= for another endpoint";
+/** The client passes this on to its credential providers, which otherwise read each file once. */
+const uncachedFiles = { ignoreCache: true };
+/** The states that last until the key's owner changes them. */
+const disabledStates: readonly unknown[] = [
+  "Disabled",
+  "PendingDeletion",
+  "PendingImport",
+  "PendingReplicaDeletion",
+];
 
 type Sdk = typeof import("@aws-sdk/client-kms");
 interface Loaded {
@@ -39,6 +53,7 @@ class AwsKms implements RemoteKms {
   readonly #spec: AwsSpec;
   readonly #deps: KekDeps;
   readonly #loaded = new Lazy(() => this.#load());
+  #ignoresEndpoint = false;
 
   constructor(spec: AwsSpec, deps: KekDeps) {
     this.id = spec.id;
@@ -46,56 +61,67 @@ class AwsKms implements RemoteKms {
     this.#deps = deps;
   }
 
-  async examine({ signal }: Attempt): Promise<void> {
-    const { sdk, client } = await this.#client();
-    const command = new sdk.DescribeKeyCommand({ KeyId: this.#spec.arn });
-    const { KeyMetadata: key } = await client.send(command, { abortSignal: signal });
+  async examine(attempt: Attempt): Promise<void> {
+    const key = await this.#describe(attempt);
     if (key?.KeySpec !== "SYMMETRIC_DEFAULT" || key.KeyUsage !== "ENCRYPT_DECRYPT")
       throw new StrongroomError("KEK_UNSUITABLE", "it is not a symmetric encryption key");
-    if (key.KeyState !== "Enabled")
-      throw new StrongroomError(
-        "KEK_DISABLED",
-        `its state is ${safeErrorText(key.KeyState ?? "")}`,
-      );
+    // A multi-Region key keeps working while its primary region is being changed.
+    if (key.KeyState !== "Enabled" && key.KeyState !== "Updating") throw stateError(key);
   }
 
-  async wrap(dek: Uint8Array, binding: Uint8Array, { signal }: Attempt): Promise<Uint8Array> {
+  async #describe({ signal }: Attempt): Promise<KeyMetadata | undefined> {
+    const { sdk, client } = await this.#client();
+    const command = new sdk.DescribeKeyCommand({ KeyId: this.#spec.arn });
+    return (await client.send(command, { abortSignal: signal })).KeyMetadata;
+  }
+
+  /**
+   * KMSInvalidStateException also stands for any failure of a custom key store, so only the key's
+   * description shows whether it is disabled. Without the permission for that, the error remains.
+   */
+  async #explain(error: unknown, attempt: Attempt): Promise<never> {
+    if (Object(error).name !== "KMSInvalidStateException") throw error;
+    const key = await this.#describe(attempt).catch(() => undefined);
+    throw key === undefined ? error : stateError(key);
+  }
+
+  async wrap(dek: Uint8Array, binding: Uint8Array, attempt: Attempt): Promise<Uint8Array> {
     const { sdk, client } = await this.#client();
     const command = new sdk.EncryptCommand({
       KeyId: this.#spec.arn,
       Plaintext: dek,
       EncryptionContext: contextOf(binding),
     });
-    const { CiphertextBlob } = await client.send(command, { abortSignal: signal });
+    const { CiphertextBlob } = await client
+      .send(command, { abortSignal: attempt.signal })
+      .catch((error) => this.#explain(error, attempt));
     if (CiphertextBlob === undefined) throw new StrongroomError("KEK_REFUSED", "no ciphertext");
     return CiphertextBlob;
   }
 
-  async unwrap(wrapped: Uint8Array, binding: Uint8Array, { signal }: Attempt): Promise<Uint8Array> {
+  async unwrap(wrapped: Uint8Array, binding: Uint8Array, attempt: Attempt): Promise<Uint8Array> {
     const { sdk, client } = await this.#client();
     const command = new sdk.DecryptCommand({
       KeyId: this.#spec.arn,
       CiphertextBlob: wrapped,
       EncryptionContext: contextOf(binding),
     });
-    const { Plaintext } = await client.send(command, { abortSignal: signal });
+    const { Plaintext } = await client
+      .send(command, { abortSignal: attempt.signal })
+      .catch((error) => this.#explain(error, attempt));
     if (Plaintext === undefined) throw new StrongroomError("KEK_REFUSED", "no plaintext");
     return Plaintext;
   }
 
-  judge(error: unknown, operation: KmsOperation): Failure {
-    const { name, message, $metadata } = Object(error) as {
-      name?: unknown;
-      message?: unknown;
-      $metadata?: { httpStatusCode?: unknown };
-    };
-    const code = codeOf(String(name), operation);
-    const words = safeErrorText(typeof message === "string" ? message : "");
-    if (code !== null)
-      return { error: new StrongroomError(code, `${safeErrorText(String(name))}: ${words}`) };
-    const status = $metadata?.httpStatusCode;
-    if (typeof status === "number" && status >= 300) return statusFailure(status, words);
-    return connectionFailure(error) ?? unknownFailure(error);
+  judge(cause: unknown, operation: KmsOperation): Failure {
+    const failure = failureOf(cause, operation);
+    if (!this.#ignoresEndpoint) return failure;
+    const { code, detail } = failure.error;
+    return { ...failure, error: new StrongroomError(code, `${detail}; ${ignoredEndpoint}`) };
+  }
+
+  forgetCredentials(): void {
+    this.close();
   }
 
   close(): void {
@@ -116,15 +142,19 @@ class AwsKms implements RemoteKms {
       "KEK_DRIVER_MISSING",
       () => import("@aws-sdk/client-kms"),
     );
-    const { region, endpoint, profile } = this.#spec;
+    const { region, profile } = this.#spec;
     const credentials = await this.#credentials();
     const { environment, volumes } = this.#deps;
-    const { caBundle } = await withKekFiles(volumes, (files) =>
+    const { caBundle, kmsEndpoint, genericEndpoint } = await withKekFiles(volumes, (files) =>
       awsSettings(environment, files, profile),
     );
     const authorities = await authoritiesAt(volumes, caBundle);
+    const endpoint = this.#spec.endpoint ?? kmsEndpoint;
+    this.#ignoresEndpoint = endpoint === null && genericEndpoint !== null;
     const client = new sdk.KMSClient({
       region,
+      ignoreConfiguredEndpointUrls: true,
+      ...uncachedFiles,
       maxAttempts: 1,
       requestHandler: { httpsAgent: httpsAgent({ environment, ...authorities }) },
       ...(endpoint === null ? {} : { endpoint }),
@@ -154,9 +184,30 @@ function contextOf(binding: Uint8Array): Record<string, string> {
   return { [contextName]: binding.toHex() };
 }
 
+function stateError({ KeyState: state }: KeyMetadata): StrongroomError {
+  const detail = `its state is ${safeErrorText(String(state))}`;
+  if (disabledStates.includes(state)) return new StrongroomError("KEK_DISABLED", detail);
+  return new StrongroomError("KEK_UNAVAILABLE", `KMS cannot use the key at present; ${detail}`);
+}
+
+function failureOf(error: unknown, operation: KmsOperation): Failure {
+  const { name, message, $metadata } = Object(error) as {
+    name?: unknown;
+    message?: unknown;
+    $metadata?: { httpStatusCode?: unknown };
+  };
+  const code = codeOf(String(name), operation);
+  const words = safeErrorText(typeof message === "string" ? message : "");
+  if (code !== null)
+    return { error: new StrongroomError(code, `${safeErrorText(String(name))}: ${words}`) };
+  const status = $metadata?.httpStatusCode;
+  if (typeof status === "number" && status >= 300) return statusFailure(status, words);
+  return connectionFailure(error) ?? unknownFailure(error);
+}
+
 const codes = {
   KEK_NOT_FOUND: ["NotFoundException"],
-  KEK_DISABLED: ["DisabledException", "KMSInvalidStateException"],
+  KEK_DISABLED: ["DisabledException"],
   KEK_DENIED: ["AccessDeniedException", "AccessDenied"],
   KEK_CREDENTIALS: [
     "CredentialsProviderError",

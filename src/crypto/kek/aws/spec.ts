@@ -14,12 +14,12 @@ export interface AwsSpec {
   readonly endpoint: string | null;
   /** Profile name in the shared configuration files. */
   readonly profile: string | null;
-  /** Stored with each wrapped key: `aws:ARN`. */
+  /** Stored with each wrapped key: `aws:ARN`, where a replica may use another region's ARN. */
   readonly id: string;
 }
 
 const arnForm = /^arn:aws[a-z-]{0,20}:kms:([a-z0-9-]{1,40}):\d{12}:key\/(mrk-)?[0-9a-f-]{32,40}$/;
-const parameters: readonly string[] = ["endpoint", "profile"];
+const parameters: readonly string[] = ["endpoint", "profile", "id"];
 const refuse: Refuse = refuserOf("aws");
 
 /** @throws KEK_SPEC_INVALID, which describes the problem without quoting the spec. */
@@ -36,6 +36,19 @@ export function parseAwsSpec(text: string): AwsSpec {
     region: found[1],
     endpoint: endpointIn(given, refuse)?.origin ?? null,
     profile,
-    id: `aws:${arn}`,
+    id: idOf(given, arn),
   };
+}
+
+/**
+ * Only the replicas of a multi-Region key share their material. Under the id of any other key, this
+ * one would wrap data keys that the other cannot unwrap.
+ */
+function idOf(query: URLSearchParams, arn: string): string {
+  const id = query.get("id") ?? `aws:${arn}`;
+  const named = id.slice("aws:".length);
+  const withoutRegion = (text: string): string => text.replace(/:kms:[^:]+/, "");
+  const isReplica = arn.includes(":key/mrk-") && withoutRegion(named) === withoutRegion(arn);
+  if (id.startsWith("aws:") && arnForm.test(named) && (named === arn || isReplica)) return id;
+  return refuse("id must be aws: and the ARN of the same multi-Region key in another region");
 }

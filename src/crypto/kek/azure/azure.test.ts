@@ -17,7 +17,7 @@ import { systemDeps } from "../deps.ts";
 import type { Environment } from "../env.ts";
 import { openKek } from "../open.ts";
 import type { KekProvider } from "../provider.ts";
-import { quickLimits, type RemoteHarness, remoteKekSuite } from "../remote-suite.ts";
+import { httpFaults, quickLimits, type RemoteHarness, remoteKekSuite } from "../remote-suite.ts";
 import { kekSuite } from "../suite.ts";
 import { azureFailure } from "./errors.ts";
 import { decodeWrap, encodeWrap, signedDigest } from "./layout.ts";
@@ -97,7 +97,7 @@ for (const [name, kty] of [
     const server = await serve(kty === "RSA" ? "vault" : "managedhsm");
     const keys = [server.createKey(kty), server.createKey(kty)] as const;
     return {
-      faults: ["down", "hang", "broken", "throttled", "denied", "missing", "disabled", "garbage"],
+      faults: httpFaults,
       open: (which, limits) => open(server.specOf(keys[which - 1]!), credentials(server), limits),
       fail: (fault, count) => server.fail(fault, count),
       calm: () => server.calm(),

@@ -21,7 +21,9 @@ interface AzureError {
   readonly message?: unknown;
   readonly statusCode?: unknown;
   readonly response?: { readonly headers?: { get(name: string): string | undefined } };
-  readonly details?: { readonly error?: { readonly innerError?: { readonly code?: unknown } } };
+  readonly details?: {
+    readonly error?: { readonly code?: unknown; readonly innerError?: { readonly code?: unknown } };
+  };
 }
 
 /** Error names that `@azure/identity` uses when it finds no credentials. */
@@ -42,7 +44,8 @@ const switchedOffText = /not allowed on an? (disabled|expired|not yet valid) key
 
 /** True if the key or the version does not exist. */
 export function isMissing(error: unknown): boolean {
-  return (Object(error) as AzureError).statusCode === 404;
+  const { statusCode, details } = Object(error) as AzureError;
+  return statusCode === 404 && details?.error?.code === "KeyNotFound";
 }
 
 /** @returns A failure without a cause. */
@@ -60,7 +63,10 @@ export function azureFailure(error: unknown, operation: KmsOperation): Failure {
       return fail("KEK_DISABLED", words);
     if (inner === "KeyOperationForbidden") return fail("KEK_UNSUITABLE", words);
   }
-  if (status === 400 && operation === "unwrap") return fail("KEK_WRONG", words);
+  if (isMissing(error)) return fail("KEK_NOT_FOUND", words);
+  // A proxy's 400 has no error code, and says nothing about the wrapped key.
+  if (status === 400 && operation === "unwrap" && details?.error?.code !== undefined)
+    return fail("KEK_WRONG", words);
   return withoutCause(statusFailure(status, words, response?.headers?.get("retry-after")));
 }
 

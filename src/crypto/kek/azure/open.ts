@@ -123,6 +123,10 @@ class AzureKms implements RemoteKms {
     return azureFailure(error, operation);
   }
 
+  forgetCredentials(): void {
+    this.close();
+  }
+
   close(): void {
     this.#clients.end((clients) => clients.close());
   }

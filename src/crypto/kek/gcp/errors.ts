@@ -27,7 +27,7 @@ const codes: Readonly<Record<number, ErrorCode>> = {
   5: "KEK_NOT_FOUND", // NOT_FOUND
   7: "KEK_DENIED", // PERMISSION_DENIED
   8: "KEK_UNAVAILABLE", // RESOURCE_EXHAUSTED
-  9: "KEK_DISABLED", // FAILED_PRECONDITION: the state of the key or of a version
+  9: "KEK_REFUSED", // FAILED_PRECONDITION, which is also a failure of an external key manager
   10: "KEK_UNAVAILABLE", // ABORTED
   13: "KEK_UNAVAILABLE", // INTERNAL
   14: "KEK_UNAVAILABLE", // UNAVAILABLE
@@ -35,11 +35,13 @@ const codes: Readonly<Record<number, ErrorCode>> = {
 };
 
 const invalidArgument = 3;
+const failedPrecondition = 9;
 
 /** The statuses in an HTTP error body that are mapped to a specific code above. */
 const statusNumbers = new Map([
   ["INVALID_ARGUMENT", invalidArgument],
-  ["FAILED_PRECONDITION", 9],
+  ["NOT_FOUND", 5],
+  ["FAILED_PRECONDITION", failedPrecondition],
   ["ABORTED", 10],
 ]);
 
@@ -74,9 +76,15 @@ export function gcpFailure(error: unknown, operation: KmsOperation): Failure {
   } else if (ofTokenService(cause) && (status === 400 || status === 404)) {
     return fail("KEK_DENIED", `the token service returned status ${status}`);
   }
+  // If a proxy's response is not an error of Google's, the client derives a code from its status.
+  if (typeof status === "number" && /could not be decoded/.test(String(message)))
+    return statusFailure(status, "the response is not from Cloud KMS");
   if (code === invalidArgument && /crc32c|checksum/i.test(words))
     return fail("KEK_UNAVAILABLE", "the request was corrupted in transit");
   if (code === invalidArgument && operation === "unwrap") return fail("KEK_WRONG", words);
+  // The name of the key version comes first, so `words` may end before the state.
+  if (code === failedPrecondition && /is not enabled, current state/.test(String(message)))
+    return fail("KEK_DISABLED", words);
   const known = typeof code === "number" ? codes[code] : undefined;
   if (known !== undefined) return fail(known, words);
   return typeof status === "number" ? statusFailure(status, words) : fail("KEK_REFUSED", words);

@@ -11,7 +11,7 @@ import { afterAll, afterEach, expect, test, vi } from "vitest";
 import { systemDeps } from "../deps.ts";
 import { openKek } from "../open.ts";
 import type { KekProvider } from "../provider.ts";
-import { quickLimits, type RemoteHarness, remoteKekSuite } from "../remote-suite.ts";
+import { httpFaults, quickLimits, type RemoteHarness, remoteKekSuite } from "../remote-suite.ts";
 import { kekSuite } from "../suite.ts";
 import { crc32c } from "./crc32c.ts";
 import { gcpFailure } from "./errors.ts";
@@ -62,7 +62,7 @@ remoteKekSuite("gcp", async (): Promise<RemoteHarness> => {
   const server = await serve();
   const keys = [server.createKey(), server.createKey()] as const;
   return {
-    faults: ["down", "hang", "broken", "throttled", "denied", "missing", "disabled", "garbage"],
+    faults: httpFaults,
     open: (which, limits) => open(specOf(server, keys[which - 1]!.name), limits),
     fail: (fault, count) => server.fail(fault, count),
     calm: () => server.calm(),
@@ -151,7 +151,11 @@ test("gcp: the undecoded errors of version 5 of the client have the same codes",
   const codeOf = (status: number, error: unknown) =>
     gcpFailure({ response: { status }, message: JSON.stringify({ error }) }, "unwrap").error.code;
   expect(codeOf(400, { status: "INVALID_ARGUMENT" })).toBe("KEK_WRONG");
-  expect(codeOf(400, { status: "FAILED_PRECONDITION" })).toBe("KEK_DISABLED");
+  const message = "The version is not enabled, current state is: DESTROYED.";
+  expect(codeOf(400, { status: "FAILED_PRECONDITION", message })).toBe("KEK_DISABLED");
+  const external = { status: "FAILED_PRECONDITION", message: "The EKM cannot be reached." };
+  expect(codeOf(400, external)).toBe("KEK_REFUSED");
+  expect(codeOf(404, { status: "NOT_FOUND" })).toBe("KEK_NOT_FOUND");
   expect(codeOf(503, { status: "UNAVAILABLE" })).toBe("KEK_UNAVAILABLE");
   expect(codeOf(400, "invalid_grant")).toBe("KEK_DENIED");
 });

@@ -101,6 +101,11 @@ class GcpKms implements RemoteKms {
     return gcpFailure(error, operation);
   }
 
+  /** The old client stays usable for calls in progress. Its connections belong to `#agents`. */
+  forgetCredentials(): void {
+    this.#client.end(() => {});
+  }
+
   close(): void {
     this.#client.end((client) => client.close());
     this.#agents.destroy();

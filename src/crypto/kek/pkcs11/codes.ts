@@ -1,6 +1,6 @@
 /**
  * Maps the return codes of PKCS #11 libraries to our codes. A device that is temporarily
- * unavailable must not be reported as a missing key. PKCS #11 v2.40, section 5.1.
+ * unavailable must not be reported as a missing key. PKCS #11 v3.0, section 5.1.
  * @module
  */
 import type { ErrorCode } from "../../../base/errors.ts";
@@ -16,7 +16,19 @@ const meanings: Readonly<Record<number, Meaning>> = {
   33: { code: "KEK_WRONG", name: "CKR_DATA_LEN_RANGE" },
   64: { code: "KEK_WRONG", name: "CKR_ENCRYPTED_DATA_INVALID" },
   65: { code: "KEK_WRONG", name: "CKR_ENCRYPTED_DATA_LEN_RANGE" },
-  513: { code: "KEK_WRONG", name: "CKR_AEAD_DECRYPT_FAILED" },
+  66: { code: "KEK_WRONG", name: "CKR_AEAD_DECRYPT_FAILED" },
+  2: { code: "KEK_UNAVAILABLE", name: "CKR_HOST_MEMORY" },
+  49: { code: "KEK_UNAVAILABLE", name: "CKR_DEVICE_MEMORY" },
+  50: { code: "KEK_UNAVAILABLE", name: "CKR_DEVICE_REMOVED" },
+  80: { code: "KEK_UNAVAILABLE", name: "CKR_FUNCTION_CANCELED" },
+  96: { code: "KEK_UNAVAILABLE", name: "CKR_KEY_HANDLE_INVALID" },
+  176: { code: "KEK_UNAVAILABLE", name: "CKR_SESSION_CLOSED" },
+  179: { code: "KEK_UNAVAILABLE", name: "CKR_SESSION_HANDLE_INVALID" },
+  224: { code: "KEK_UNAVAILABLE", name: "CKR_TOKEN_NOT_PRESENT" },
+  257: { code: "KEK_UNAVAILABLE", name: "CKR_USER_NOT_LOGGED_IN" },
+  400: { code: "KEK_UNAVAILABLE", name: "CKR_CRYPTOKI_NOT_INITIALIZED" },
+  512: { code: "KEK_UNAVAILABLE", name: "CKR_FUNCTION_REJECTED" },
+  513: { code: "KEK_UNAVAILABLE", name: "CKR_TOKEN_RESOURCE_EXCEEDED" },
   84: { code: "KEK_UNSUITABLE", name: "CKR_FUNCTION_NOT_SUPPORTED" },
   98: { code: "KEK_UNSUITABLE", name: "CKR_KEY_SIZE_RANGE" },
   99: { code: "KEK_UNSUITABLE", name: "CKR_KEY_TYPE_INCONSISTENT" },
@@ -38,6 +50,14 @@ const pinCodes: readonly number[] = [0xa0, 0xa1, 0xa2, 0xa3, 0xa4];
 export function isPinRefusal({ step, code }: Pkcs11Answer): boolean {
   return step === "login" && pinCodes.includes(code);
 }
+
+/** True for a code that some tokens use both for a wrong tag and for their own failures. */
+export function isAmbiguous({ step, code }: Pkcs11Answer): boolean {
+  return step === "crypt" && meanings[code] === undefined;
+}
+
+export const ownIv = "an HSM that insists on choosing the IV of AES-GCM itself is not supported";
+const mechanismParamInvalid = 113;
 
 /** The error for a failed call. */
 export function answerError(
@@ -63,7 +83,8 @@ export function answerError(
       const name = known?.name ?? `code 0x${code.toString(16)}`;
       const wrong = known?.code === "KEK_WRONG" && (operation !== "decrypt" || step !== "crypt");
       const errorCode = known === undefined || wrong ? "KEK_UNAVAILABLE" : known.code;
-      return { code: errorCode, detail: `${step}: ${name}` };
+      const hint = code === mechanismParamInvalid ? `; ${ownIv}` : "";
+      return { code: errorCode, detail: `${step}: ${name}${hint}` };
     }
   }
 }

@@ -8,7 +8,7 @@
 /**
  * A KEK in a PKCS #11 token: an HSM, or SoftHSM. The key never leaves the token, which wraps and
  * unwraps DEKs with AES-GCM and the binding as associated data. Repeated attempts with a wrong PIN
- * lock the token for all users, so a rejected PIN is never used again. The number of concurrent
+ * lock the token for all users, so a rejected PIN is not used again. The number of concurrent
  * calls is limited, so that a hung library cannot block an unbounded number of threads. See PKCS
  * #11 v2.40, section 2.12.
  * @module
@@ -19,10 +19,11 @@ import { takeFromEnvironment } from "../../../platform/process/variables.ts";
 import type { KekDeps } from "../deps.ts";
 import { unknownFailure } from "../failures.ts";
 import { dekBytes, type KekProvider } from "../provider.ts";
+import { noteRejection, wasRejected } from "../rejections.ts";
 import { RemoteKek, type RemoteKms } from "../remote.ts";
 import type { Failure } from "../retry.ts";
-import { readSecretText, takeSecret } from "../secrets.ts";
-import { answerError, isPinRefusal } from "./codes.ts";
+import { readSecretText, takeSecret, UnsetCredentials } from "../secrets.ts";
+import { answerError, isAmbiguous, isPinRefusal, ownIv } from "./codes.ts";
 import { type Pkcs11Name, parsePkcs11Uri } from "./uri.ts";
 
 const form = 1;
@@ -30,6 +31,8 @@ const ivBytes = 12;
 const tagBytes = 16;
 const wrapBytes = 1 + ivBytes + dekBytes + tagBytes;
 const callsMax = 4;
+/** A failure that has passed before the self-test must not look like an invalid wrapped key. */
+const ambiguousTries = 2;
 const pinVariable = "STRONGROOM_PKCS11_PIN";
 
 /** @throws KEK_SPEC_INVALID. */
@@ -43,13 +46,14 @@ class Pkcs11Kms implements RemoteKms {
   readonly #name: Pkcs11Name;
   readonly #deps: KekDeps;
   #calls = 0;
-  /** The last PIN that the token rejected. */
-  #refusedPin: string | null = null;
+  /** Identifies the token, whose keys share one PIN. */
+  readonly #account: string;
 
   constructor(name: Pkcs11Name, deps: KekDeps) {
     this.id = name.id;
     this.#name = name;
     this.#deps = deps;
+    this.#account = JSON.stringify({ ...name.place, label: undefined, id: undefined });
     // The PIN leaves the environment at once, unless `#pin` must refuse it beside a PIN file.
     if (deps.environment[`${pinVariable}_FILE`] === undefined)
       takeFromEnvironment(deps.environment, [pinVariable]);
@@ -70,7 +74,10 @@ class Pkcs11Kms implements RemoteKms {
     const iv = this.#deps.random.public(ivBytes, dek, binding);
     const sealed = await this.#call({ operation: "encrypt", iv, aad: binding, input: dek });
     if (sealed.length !== wrapBytes - 1)
-      throw new StrongroomError("KEK_UNSUITABLE", "the token uses an unsupported form of AES-GCM");
+      throw new StrongroomError(
+        "KEK_UNSUITABLE",
+        `the token's output has another length; ${ownIv}`,
+      );
     return Buffer.concat([Buffer.of(form), sealed]);
   }
 
@@ -79,15 +86,18 @@ class Pkcs11Kms implements RemoteKms {
       throw new StrongroomError("KEK_WRONG", "the key was not wrapped by a key in a token");
     const iv = wrapped.subarray(1, 1 + ivBytes);
     const input = wrapped.subarray(1 + ivBytes);
-    try {
-      const opened = await this.#call({ operation: "decrypt", iv, aad: binding, input });
-      const dek = Buffer.from(opened.subarray(ivBytes));
-      opened.fill(0);
-      return dek;
-    } catch (error) {
-      if (!(error instanceof AmbiguousFailure)) throw error;
-      await this.#roundTrip();
-      throw new StrongroomError("KEK_WRONG", `${this.id} cannot unwrap the key`);
+    for (let tries = 1; ; tries++) {
+      try {
+        const opened = await this.#call({ operation: "decrypt", iv, aad: binding, input });
+        const dek = Buffer.from(opened.subarray(ivBytes));
+        opened.fill(0);
+        return dek;
+      } catch (error) {
+        if (!(error instanceof AmbiguousFailure)) throw error;
+        await this.#roundTrip();
+        if (tries === ambiguousTries)
+          throw new StrongroomError("KEK_WRONG", `${this.id} cannot unwrap the key`);
+      }
     }
   }
 
@@ -95,9 +105,8 @@ class Pkcs11Kms implements RemoteKms {
     return unknownFailure(error);
   }
 
-  close(): void {
-    this.#refusedPin = null;
-  }
+  /** Each call closes its own session. */
+  close(): void {}
 
   /**
    * Some tokens use the same code for a wrong authentication tag and for other failures. If the key
@@ -133,9 +142,9 @@ class Pkcs11Kms implements RemoteKms {
       this.#calls--;
     }
     if (answer.step === "done") return answer.output;
-    if (isPinRefusal(answer)) this.#refusedPin = pin;
+    if (isPinRefusal(answer)) noteRejection(this.#account, pin);
     const { code, detail } = answerError(answer, request.operation, this.#name.place.module);
-    if (answer.step === "crypt" && request.operation === "decrypt" && code === "KEK_UNAVAILABLE")
+    if (request.operation === "decrypt" && isAmbiguous(answer))
       throw new AmbiguousFailure(code, detail);
     throw new StrongroomError(code, detail);
   }
@@ -153,12 +162,12 @@ class Pkcs11Kms implements RemoteKms {
       pinFile === null
         ? await takeSecret(this.#deps, pinVariable)
         : await readSecretText(this.#deps.volumes, pinFile);
-    if (pin === null)
-      throw new StrongroomError("KEK_CREDENTIALS", `neither pin-source= nor ${pinVariable} is set`);
-    if (pin === this.#refusedPin)
+    if (pin === null) throw new UnsetCredentials(`neither pin-source= nor ${pinVariable} is set`);
+    if (wasRejected(this.#account, pin))
       throw new StrongroomError(
         "KEK_DENIED",
-        "the token rejected this PIN; it will not be tried again",
+        "the token rejected this PIN; it is not tried again until its file changes or the " +
+          "process receives SIGHUP",
       );
     return pin;
   }

@@ -179,6 +179,8 @@ test("pkcs11: a rejected PIN is not used again until it changes", async () => {
   const kek = await open(spec, { limits, pkcs11: () => counting });
   for (let tries = 0; tries < 5; tries++)
     await expect(kek.wrap(dek(), binding)).rejects.toThrow(coded("KEK_DENIED"));
+  const other = await open(spec.replace("kek%201", "kek%202"), { limits, pkcs11: () => counting });
+  await expect(other.wrap(dek(), binding)).rejects.toThrow(coded("KEK_DENIED"));
   expect(calls).toBe(1);
   writeFileSync(path, pin);
   await kek.wrap(dek(), binding);
@@ -268,4 +270,31 @@ test("pkcs11 uri: RFC 7512 without a PIN; errors do not repeat the text", () => 
     expect(() => parsePkcs11Uri(rest), rest).toThrow(coded("KEK_SPEC_INVALID"));
     expect(() => parsePkcs11Uri(rest), rest).not.toThrow(/hunter2/);
   }
+});
+
+test.each([
+  ["CKR_AEAD_DECRYPT_FAILED", 0x42, 1, "KEK_WRONG"],
+  ["CKR_TOKEN_RESOURCE_EXCEEDED", 0x201, Infinity, "KEK_UNAVAILABLE"],
+  ["CKR_SESSION_CLOSED", 0xb0, Infinity, "KEK_UNAVAILABLE"],
+  ["a passing CKR_DEVICE_ERROR", 0x30, 1, "works"],
+  ["a lasting CKR_GENERAL_ERROR", 5, Infinity, "KEK_WRONG"],
+])("pkcs11: %s for one wrapped key, while others work", async (_, code, count, outcome) => {
+  let left = count;
+  const failing: Pkcs11Driver = async (request) => {
+    const fails = request.operation === "decrypt" && request.aad === binding && left-- > 0;
+    return fails ? { step: "crypt", code, output: Buffer.alloc(0) } : driver(request);
+  };
+  const kek = await open(kekSpec(1), { limits, pkcs11: () => failing });
+  const unwrapped = kek.unwrap(await kek.wrap(dek(), binding), binding);
+  expect(await unwrapped.then(() => "works").catch((error) => error.code)).toBe(outcome);
+});
+
+test.each([
+  ["refuses ours", { step: "mechanism", code: 0x71, output: Buffer.alloc(0) }],
+  ["appends its own", { step: "done", code: 0, output: Buffer.alloc(12 + 32 + 16 + 16) }],
+] as const)("pkcs11: a token that chooses the IV and %s is named as such", async (_, answer) => {
+  const choosing: Pkcs11Driver = async (request) =>
+    request.operation === "encrypt" ? answer : driver(request);
+  const kek = await open(kekSpec(1), { limits, pkcs11: () => choosing });
+  await expect(kek.wrap(dek(), binding)).rejects.toThrow(/KEK_UNSUITABLE.*choosing the IV/);
 });

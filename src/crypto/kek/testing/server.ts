@@ -127,6 +127,11 @@ export abstract class KmsServer {
       response.writeHead(200, { "content-type": "text/html" }).end("<html>welcome</html>");
       return;
     }
+    if (fault === "unrouted" || fault === "malformed") {
+      const status = fault === "unrouted" ? 404 : 400;
+      response.writeHead(status, { "content-type": "text/html" }).end(`<html>${status}</html>`);
+      return;
+    }
     send(response, typeof fault === "string" ? (this.#faultAnswers[fault] as Answer) : fault);
   }
 }

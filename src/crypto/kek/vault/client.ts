@@ -13,12 +13,15 @@ import type { Attempt } from "../retry.ts";
 import { connectionOf } from "./connection.ts";
 import { type VaultSpec, variableNames } from "./spec.ts";
 
-const answerBytesMax = 64 * 1024;
+/** The description of a key lists all of its versions, with about 20 bytes for each. */
+const answerBytesMax = 16 * 2 ** 20;
 const redirectsMax = 2;
 
 /** An error response. */
 export class VaultRefusal extends Error {
   readonly status: number;
+  /** False for the response of a proxy or an ingress, which says nothing about keys or logins. */
+  readonly isOfService: boolean;
   /** The service's error messages, concatenated. */
   readonly words: string;
   readonly retryAfter: string | undefined;
@@ -26,18 +29,22 @@ export class VaultRefusal extends Error {
   constructor(response: HttpResponse) {
     super(`status ${response.status}`);
     this.status = response.status;
-    this.words = wordsOf(response.body);
+    const words = wordsOf(response.body);
+    this.isOfService = words !== null;
+    this.words = words ?? "";
     this.retryAfter = response.headers["retry-after"];
   }
 }
 
-/** `{"errors": ["…"]}`. An HTML page from a proxy contains no message from the service. */
-function wordsOf(body: Buffer): string {
+/** `{"errors": ["…"]}`. Returns null for any other body. */
+function wordsOf(body: Buffer): string | null {
   try {
     const { errors } = JSON.parse(body.toString("utf8")) as { errors?: unknown };
-    return Array.isArray(errors) ? errors.filter((one) => typeof one === "string").join("; ") : "";
+    return Array.isArray(errors)
+      ? errors.filter((one) => typeof one === "string").join("; ")
+      : null;
   } catch {
-    return "";
+    return null;
   }
 }
 
@@ -131,7 +138,8 @@ export class VaultClient {
 
 /** Classifies errors that mean the same for every request; `statusFailure` handles the rest. */
 export function refusalFailure(refusal: VaultRefusal) {
-  return statusFailure(refusal.status, refusal.words, refusal.retryAfter);
+  const words = refusal.isOfService ? refusal.words : "the response is not from Vault or OpenBao";
+  return statusFailure(refusal.status, words, refusal.retryAfter);
 }
 
 /**

@@ -10,7 +10,12 @@ import { StrongroomError } from "../../../base/errors.ts";
 import type { Volumes } from "../../../base/ports.ts";
 import type { AgentOptions } from "../../../platform/net/agents.ts";
 import { type Environment, readVariable } from "../../../platform/process/variables.ts";
-import { readCertificates, readSecretText, unavailableIfStalled } from "../secrets.ts";
+import {
+  readCertificates,
+  readSecretText,
+  UnsetCredentials,
+  unavailableIfStalled,
+} from "../secrets.ts";
 import { type VaultSpec, variableNames } from "./spec.ts";
 
 type Variable = (name: string) => string | null;
@@ -41,7 +46,7 @@ async function clientCertificateOf(volumes: Volumes, variable: Variable) {
   const key = variable("CLIENT_KEY");
   if (cert === null && key === null) return {};
   if (cert === null || key === null)
-    throw new StrongroomError("KEK_CREDENTIALS", "set both VAULT_CLIENT_CERT and VAULT_CLIENT_KEY");
+    throw new UnsetCredentials("set both VAULT_CLIENT_CERT and VAULT_CLIENT_KEY");
   return { cert: await readCertificates(volumes, cert), key: await readSecretText(volumes, key) };
 }
 

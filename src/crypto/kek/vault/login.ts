@@ -8,14 +8,18 @@
 import { StrongroomError } from "../../../base/errors.ts";
 import { readVariable, takeFromEnvironment } from "../../../platform/process/variables.ts";
 import type { KekDeps } from "../deps.ts";
+import { noteRejection, wasRejected } from "../rejections.ts";
 import type { Attempt } from "../retry.ts";
-import { readSecretText } from "../secrets.ts";
+import { readSecretText, UnsetCredentials } from "../secrets.ts";
 import { objectIn, textIn, type VaultClient, VaultRefusal } from "./client.ts";
 import { type VaultSpec, variableNames } from "./spec.ts";
 
 const kubernetesTokenFile = "/var/run/secrets/kubernetes.io/serviceaccount/token";
 /** Fraction of its lease after which a token is treated as expired. */
 const leaseShare = 0.8;
+const rejectedId =
+  "the approle login was rejected; to avoid locking the role, this secret id is not sent again " +
+  "until its file changes or the process receives SIGHUP";
 
 export class VaultLogin {
   readonly #spec: VaultSpec;
@@ -23,6 +27,7 @@ export class VaultLogin {
   readonly #client: VaultClient;
   #token: string | null = null;
   #endsMs = Number.POSITIVE_INFINITY;
+  #loggingIn: Promise<string> | null = null;
 
   constructor(spec: VaultSpec, deps: KekDeps, client: VaultClient) {
     this.#spec = spec;
@@ -36,7 +41,12 @@ export class VaultLogin {
   async token(attempt: Attempt): Promise<string> {
     if (this.#token !== null && this.#deps.clock.monotonicMs() < this.#endsMs) return this.#token;
     this.#endsMs = Number.POSITIVE_INFINITY;
-    this.#token = this.#spec.auth === "token" ? await this.#given() : await this.#login(attempt);
+    if (this.#spec.auth === "token") return this.reread();
+    // Concurrent calls share a login, because each failed one counts toward a lockout.
+    this.#loggingIn ??= this.#login(attempt).finally(() => {
+      this.#loggingIn = null;
+    });
+    this.#token = await this.#loggingIn;
     return this.#token;
   }
 
@@ -79,12 +89,17 @@ export class VaultLogin {
     const file = this.#tokenFile();
     if (file !== null) return headerSafe(await readSecretText(this.#deps.volumes, file));
     const [token] = variableNames(provider, "TOKEN");
-    throw new StrongroomError("KEK_CREDENTIALS", `neither ${token} nor ${token}_FILE is set`);
+    throw new UnsetCredentials(`neither ${token} nor ${token}_FILE is set`);
   }
 
   async #login(attempt: Attempt): Promise<string> {
     const { auth, authMount } = this.#spec;
     const body = await (auth === "approle" ? this.#appRole() : this.#jwt());
+    // Of these methods, Vault only locks out AppRole, whose secret also stays the same for long.
+    const { secret_id: secretId, role_id: roleId } = body;
+    const account = JSON.stringify([this.#spec.origin, this.#spec.namespace, authMount, roleId]);
+    if (secretId !== undefined && wasRejected(account, secretId))
+      throw new StrongroomError("KEK_DENIED", rejectedId);
     try {
       const answer = await this.#client.ask("POST", `auth/${authMount}/login`, null, body, attempt);
       const granted = objectIn(answer, "auth");
@@ -92,31 +107,32 @@ export class VaultLogin {
       if (seconds > 0) this.#endsMs = this.#deps.clock.monotonicMs() + seconds * 1000 * leaseShare;
       return headerSafe(textIn(granted, "client_token"));
     } catch (error) {
-      // A wrong secret id or role returns 400. A retry cannot succeed.
-      if (error instanceof VaultRefusal && [400, 401, 403, 404].includes(error.status))
-        throw new StrongroomError("KEK_DENIED", `the ${auth} login was rejected`, { cause: error });
-      throw error;
+      const isOfService = error instanceof VaultRefusal && error.isOfService;
+      if (!isOfService || ![400, 401, 403, 404].includes(error.status)) throw error;
+      // A wrong secret id or role returns 400, and a role that is locked for a while returns 403.
+      const isFinal = secretId !== undefined && error.status === 400;
+      if (isFinal) noteRejection(account, secretId);
+      const detail = isFinal ? rejectedId : `the ${auth} login was rejected`;
+      throw new StrongroomError("KEK_DENIED", detail, { cause: error });
     }
   }
 
   async #appRole(): Promise<Record<string, string>> {
     const { role, secretIdFile } = this.#spec;
     const roleId = role ?? this.#variable("ROLE_ID");
-    if (roleId === null)
-      throw new StrongroomError("KEK_CREDENTIALS", "approle needs role= or VAULT_ROLE_ID");
+    if (roleId === null) throw new UnsetCredentials("approle needs role= or VAULT_ROLE_ID");
     const file = secretIdFile ?? this.#variable("SECRET_ID_FILE");
     const secretId =
       file === null ? this.#secret("SECRET_ID") : await readSecretText(this.#deps.volumes, file);
-    if (secretId === null)
-      throw new StrongroomError("KEK_CREDENTIALS", "approle needs VAULT_SECRET_ID or its file");
+    if (secretId === null) throw new UnsetCredentials("approle needs VAULT_SECRET_ID or its file");
     return { role_id: roleId, secret_id: secretId };
   }
 
   async #jwt(): Promise<Record<string, string>> {
     const { auth, role, jwtFile } = this.#spec;
-    if (role === null) throw new StrongroomError("KEK_CREDENTIALS", `${auth} needs role=`);
+    if (role === null) throw new UnsetCredentials(`${auth} needs role=`);
     const file = jwtFile ?? (auth === "kubernetes" ? kubernetesTokenFile : null);
-    if (file === null) throw new StrongroomError("KEK_CREDENTIALS", "jwt needs jwt-file=");
+    if (file === null) throw new UnsetCredentials("jwt needs jwt-file=");
     return { role, jwt: await readSecretText(this.#deps.volumes, file, { shared: true }) };
   }
 }

@@ -150,19 +150,23 @@ class TransitKms implements RemoteKms {
   }
 }
 
-/** Maps the message in a 400 or 500 response to an error code; null if only the status matters. */
-function codeOf({ status, words }: VaultRefusal, operation: KmsOperation) {
+/**
+ * Maps the service's message to an error code; null if only the status matters. A 500 may quote the
+ * errors of Vault's storage or seal, so only Transit's own phrases count.
+ */
+function codeOf({ status, words, isOfService }: VaultRefusal, operation: KmsOperation) {
+  if (status === 404 && isOfService) return "KEK_NOT_FOUND";
   if (status !== 400 && status !== 500) return null;
-  if (/key not found/i.test(words)) return "KEK_NOT_FOUND";
-  if (/too old|disallowed by policy|soft.?deleted|is disabled/i.test(words)) return "KEK_DISABLED";
+  if (status === 400 && /key not found/i.test(words)) return "KEK_NOT_FOUND";
+  if (/disallowed by policy|soft.?deleted/i.test(words)) return "KEK_DISABLED";
   if (
     /non-AEAD|not supported for key type|'?context'?.*(required|missing)|missing 'context'/i.test(
       words,
     )
   )
     return "KEK_UNSUITABLE";
-  if (operation === "unwrap" && /ciphertext|authentication failed/i.test(words)) return "KEK_WRONG";
-  return null;
+  const isForged = status === 400 && /ciphertext|message authentication failed/i.test(words);
+  return operation === "unwrap" && isForged ? "KEK_WRONG" : null;
 }
 
 function bound(form: number, binding: Uint8Array): Record<string, string> {

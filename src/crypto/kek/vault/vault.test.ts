@@ -12,7 +12,8 @@ import type { Environment } from "../env.ts";
 import { probeKek } from "../health.ts";
 import { openKek } from "../open.ts";
 import type { KekProvider } from "../provider.ts";
-import { quickLimits, type RemoteHarness, remoteKekSuite } from "../remote-suite.ts";
+import { forgetRejections } from "../rejections.ts";
+import { httpFaults, quickLimits, type RemoteHarness, remoteKekSuite } from "../remote-suite.ts";
 import { kekSuite } from "../suite.ts";
 import type { Tls } from "../testing/server.ts";
 import { parseVaultSpec } from "./spec.ts";
@@ -75,7 +76,7 @@ kekSuite("vault, derived", (which) => open(specOf(shared, `derived${which}`), by
 remoteKekSuite("vault", async (): Promise<RemoteHarness> => {
   const server = await serve();
   return {
-    faults: ["down", "hang", "broken", "throttled", "denied", "missing", "disabled", "garbage"],
+    faults: httpFaults,
     open: (which, limits) => open(specOf(server, `kek${which}`), byRoot(server), limits),
     fail: (fault, count) => server.fail(fault, count),
     calm: () => server.calm(),
@@ -329,3 +330,60 @@ test("vault spec: errors name the problem without repeating the text", () => {
     expect(parse, text).not.toThrow(/hunter2/);
   }
 });
+
+async function withAppRole(secretId: string) {
+  const server = await serve();
+  server.logins.set("role", "valid");
+  const query = `?auth=approle&role=role&secret-id-file=${secretFile("secret-id", secretId)}`;
+  // Key operations open a KEK anew.
+  const wrap = async () => (await open(specOf(server, "kek1", query), {})).wrap(dek(), binding);
+  return { server, wrap };
+}
+
+test("vault login: a rejected secret id waits for a new one, or for SIGHUP", async () => {
+  const { server, wrap } = await withAppRole("expired");
+  for (let tries = 0; tries < 8; tries++) await expect(wrap()).rejects.toThrow(/DENIED.*SIGHUP/);
+  expect(server.failedLogins.get("role")).toBe(1);
+  forgetRejections();
+  await expect(wrap()).rejects.toThrow("KEK_DENIED");
+  expect(server.failedLogins.get("role")).toBe(2);
+  secretFile("secret-id", "valid");
+  await wrap();
+});
+
+test("vault login: concurrent calls send a secret id once", async () => {
+  const server = await serve();
+  const kek = await open(specOf(server, "kek1", "?auth=approle&role=r"), { VAULT_SECRET_ID: "s" });
+  await Promise.allSettled(Array.from({ length: 8 }, () => kek.wrap(dek(), binding)));
+  expect(server.failedLogins.get("r")).toBe(1);
+});
+
+test.each(["unrouted", "malformed", "denied"] as const)(
+  "vault login: the failure %s is no rejection of the secret id",
+  async (fault) => {
+    const { server, wrap } = await withAppRole("valid");
+    await server.fail(fault, 1);
+    await expect(wrap()).rejects.toThrow("KEK_");
+    await wrap();
+  },
+);
+
+test("vault: a key with thousands of versions works", async () => {
+  const server = await serve();
+  const transit = server.mount("|transit");
+  for (let n = 1; n < 10_000; n++) transit.handle("POST", "keys", "kek1", "rotate", {});
+  const kek = await open(specOf(server), byRoot(server));
+  const wrapped = await kek.wrap(dek(), binding);
+  expect([wrapped.readUInt32BE(1), await kek.unwrap(wrapped, binding)]).toEqual([10_000, dek()]);
+});
+
+test.each(["seal: key not found", "the seal is disabled", "storage: authentication failed"])(
+  "vault: the internal error `%s` says nothing about the key",
+  async (words) => {
+    const server = await serve();
+    const kek = await open(specOf(server), byRoot(server));
+    const wrapped = await kek.wrap(dek(), binding);
+    await server.fail(refusal(500, words));
+    await expect(kek.unwrap(wrapped, binding)).rejects.toThrow(coded("KEK_UNAVAILABLE"));
+  },
+);

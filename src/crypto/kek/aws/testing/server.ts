@@ -18,6 +18,8 @@ interface Key {
   readonly secret: Buffer;
   spec: string;
   state: string;
+  /** False while the custom key store that holds an enabled key fails. */
+  isStoreUp: boolean;
 }
 
 function reply(body: Readonly<Record<string, unknown>>, status = 200): Answer {
@@ -50,6 +52,8 @@ export class AwsKmsServer extends KmsServer {
   readonly keys = new Map<string, Key>();
   /** Received operations. */
   requests: string[] = [];
+  /** If set, any other access key is rejected. */
+  accessKeyId: string | null = null;
 
   constructor(tls: Tls | null = null) {
     super(faultAnswers, tls);
@@ -57,9 +61,20 @@ export class AwsKmsServer extends KmsServer {
 
   createKey(spec = "SYMMETRIC_DEFAULT"): Key {
     const arn = `arn:aws:kms:eu-central-1:111122223333:key/${randomUUID()}`;
-    const key = { arn, secret: randomBytes(32), spec, state: "Enabled" };
+    const key = { arn, secret: randomBytes(32), spec, state: "Enabled", isStoreUp: true };
     this.keys.set(arn, key);
     return key;
+  }
+
+  /** Creates a multi-Region key. Its replicas have the same id and the same material. */
+  createReplicas(...regions: string[]): Key[] {
+    const primary = this.createKey();
+    const id = `mrk-${randomBytes(16).toString("hex")}`;
+    return regions.map((region) => {
+      const key = { ...primary, arn: `arn:aws:kms:${region}:111122223333:key/${id}` };
+      this.keys.set(key.arn, key);
+      return key;
+    });
   }
 
   protected override arrive({ headers }: Asked): null {
@@ -70,6 +85,8 @@ export class AwsKmsServer extends KmsServer {
   protected override answer({ headers, text }: Asked): Answer {
     if (!/^AWS4-HMAC-SHA256 /.test(headers.authorization ?? ""))
       return exception("MissingAuthenticationToken", "Missing Authentication Token", 403);
+    if (this.accessKeyId !== null && !headers.authorization?.includes(`=${this.accessKeyId}/`))
+      return exception("UnrecognizedClientException", "The security token is invalid");
     const operation = operationOf(headers);
     const input = JSON.parse(text) as Record<string, unknown>;
     const key = this.keys.get(String(input.KeyId));
@@ -80,7 +97,8 @@ export class AwsKmsServer extends KmsServer {
       return reply({ KeyMetadata: { KeyId: key.arn.slice(-36), ...metadata } });
     }
     if (key.state === "Disabled") return exception("DisabledException", "is disabled");
-    if (key.state !== "Enabled") return exception("KMSInvalidStateException", "pending deletion");
+    if (!["Enabled", "Updating"].includes(key.state) || !key.isStoreUp)
+      return exception("KMSInvalidStateException", "the state is not valid for this request");
     if (key.spec !== "SYMMETRIC_DEFAULT") return exception("InvalidKeyUsageException", "usage");
     if (operation === "Encrypt") return encrypt(key, input);
     if (operation === "Decrypt") return decrypt(key, input);

@@ -25,6 +25,9 @@ interface Lease {
   ends: number;
 }
 
+/** By default, this many failed logins lock a role, even for valid secret ids. */
+const lockoutThreshold = 5;
+
 const faultAnswers: FaultAnswers = {
   broken: refusal(503, "Vault is sealed"),
   throttled: {
@@ -50,6 +53,8 @@ export class TransitServer extends KmsServer {
   readonly mounts = new Map<string, Transit>();
   /** AppRole: role id to secret id. Kubernetes and JWT: role to token. */
   readonly logins = new Map<string, string>();
+  /** By AppRole role id. A locked role stays locked until its entry is deleted. */
+  readonly failedLogins = new Map<string, number>();
   /** Lifetime of a login's token in seconds. */
   lease = 3600;
   /** Received requests. */
@@ -163,7 +168,13 @@ export class TransitServer extends KmsServer {
   #login(body: Body): Answer {
     const name = String(body.role_id ?? body.role);
     const secret = String(body.secret_id ?? body.jwt);
-    if (this.logins.get(name) !== secret) return refusal(400, "invalid role or secret ID");
+    const failures = this.failedLogins.get(name) ?? 0;
+    if (failures >= lockoutThreshold) return refusal(403, "permission denied");
+    if (this.logins.get(name) !== secret) {
+      if ("role_id" in body) this.failedLogins.set(name, failures + 1);
+      return refusal(400, "invalid role or secret ID");
+    }
+    this.failedLogins.delete(name);
     const granted = this.token("root");
     return {
       status: 200,
