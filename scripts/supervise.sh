@@ -7,6 +7,22 @@
 # systemd and the runtime of a container do this themselves, and expect the node as their child.
 if [ $$ -eq 1 ] || [ -n "${NOTIFY_SOCKET:-}" ]; then exec "$@"; fi
 
+# Every user can read a command line, which may hold a password, and a shell cannot change its own.
+# The script therefore starts again with the words in its environment, which is private.
+if [ $# -gt 0 ]; then
+  export SUPERVISED_WORDS=0
+  for word; do
+    SUPERVISED_WORDS=$((SUPERVISED_WORDS + 1))
+    export "SUPERVISED_WORD_$SUPERVISED_WORDS=$word"
+  done
+  exec /bin/sh "$0"
+fi
+while [ $# -lt "${SUPERVISED_WORDS:?name a program}" ]; do
+  eval "set -- \"\$@\" \"\$SUPERVISED_WORD_$(($# + 1))\""
+  unset "SUPERVISED_WORD_$#"
+done
+unset SUPERVISED_WORDS
+
 # Where util-linux is installed, a SIGKILL to this script ends the node, too.
 setpriv=$(command -v setpriv || command -pv setpriv)
 if "$setpriv" --pdeathsig KILL /bin/sh -c : 2>/dev/null; then

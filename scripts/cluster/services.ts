@@ -133,11 +133,10 @@ export class Services {
  */
 function ownsDirectory(pid: number, dataDir: string): boolean {
   try {
-    if (!existsSync("/proc/self")) {
-      const command = execFileSync("ps", ["-ww", "-o", "args=", "-p", String(pid)]);
-      return `${String(command).trim()} `.includes(` ${dataDir} `);
-    }
-    return readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0").includes(dataDir);
+    const command = existsSync("/proc/self")
+      ? readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ")
+      : execFileSync("ps", ["-ww", "-o", "args=", "-p", String(pid)], { encoding: "utf8" });
+    return `${command.trim()} `.includes(` ${dataDir} `);
   } catch {
     return false;
   }

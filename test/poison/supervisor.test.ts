@@ -1,6 +1,6 @@
 // Goal: the supervisor restarts a node after a crash or a kill, and after nothing else.
 // Method: a shell script stands in for the node, and records its starts and signals in a file.
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -51,4 +51,13 @@ test.each([0, 1, 2])("status %i is final", async (code) => {
   const { status, notes } = supervise(`exit ${code}`);
   expect(await status).toBe(code);
   expect(notes()).toBe("first\n");
+});
+
+test("the node gets its arguments unchanged, and the supervisor does not show them", () => {
+  const words = ["secret", "", "two words", 'it\'s "$HOME" `x` *\\', "a\nb\n", ..."abcdefg"];
+  const node = `printf '%s|' "$@"; env | grep SUPERVISED; tr '\\0' ' ' </proc/$PPID/cmdline`;
+  const script = join(root, "scripts/supervise.sh");
+  const options = { env: { PATH: process.env.PATH }, encoding: "utf8" } as const;
+  const output = execFileSync("sh", [script, "sh", "-c", node, "sh", ...words], options);
+  expect(output).toBe(`${words.join("|")}|/bin/sh ${script} `);
 });

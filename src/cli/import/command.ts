@@ -241,8 +241,6 @@ export function addImport(program: Command, context: CliContext, stop: StopReque
   addSide(command, "to", "the target");
   command.addHelpText("after", examples);
   command.action(async (source: string, options: Options) => {
-    // Removes the passwords in the addresses from the process list.
-    process.title = "strongroom import";
     stop.catchSignals();
     const report = new ImportReport(context, stop);
     try {
