@@ -10,6 +10,9 @@ x-container: &container
 x-node: &node
   <<: *container
   image: ${IMAGE:-localhost/strongroom:0.0.0}
+  # Equal limits forbid swap, which would receive keys and values in plaintext.
+  mem_limit: &memory ${MEMORY:?write the memory limit of a node into the file .env, as in MEMORY=2g}
+  memswap_limit: *memory
   depends_on: [etcd-1, etcd-2, etcd-3]
   networks: [default, etcd]
   secrets: [kek]

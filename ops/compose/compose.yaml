@@ -2,6 +2,9 @@
 services:
   strongroom:
     image: ${IMAGE:-localhost/strongroom:0.0.0}
+    # Equal limits forbid swap, which would receive keys and values in plaintext.
+    mem_limit: &memory ${MEMORY:?write the memory limit of a node into the file .env, as in MEMORY=2g}
+    memswap_limit: *memory
     restart: unless-stopped
     stop_grace_period: 30s
     read_only: true

@@ -17,6 +17,7 @@ import { TransitServer } from "../../src/crypto/kek/vault/testing/server.ts";
 import { makeCertificate, type TestCertificate } from "../../src/platform/testing/certificate.ts";
 import { startProxy } from "../../src/platform/testing/forward-proxy.ts";
 import { until } from "../../src/platform/testing/wait.ts";
+import { settingNames, settingTable } from "../../src/settings/table.ts";
 import { chart, type Manifest, podsOf, preparePod, render, template } from "../support/chart.ts";
 import { startMinio } from "../support/minio.ts";
 import { startProgram } from "../support/program.ts";
@@ -328,4 +329,51 @@ test("chart: a KEK that the node would refuse fails before the installation", ()
 test("chart: `--reuse-values` works with the values of 1.0.0-rc.1, which lack newer keys", () => {
   const { etcd } = podsOf(render(...cluster, "--set", "etcd.survivor=null,kek.otherSecrets=null"));
   expect(etcd).toEqual(podsOf(render(...cluster)).etcd);
+});
+
+function renderConfig(config: string): string {
+  const file = join(temporaryFolder(), "config");
+  writeFileSync(file, config);
+  return template(["--set", "kek.existingSecret=kek", "--set-file", `config=${file}`]);
+}
+
+test.each([
+  ["maxmemory 1gb\n  RequirePass hunter2", "auth.existingSecret"],
+  ['{ "port": 1, "requirepass": "hunter2" }', "auth.existingSecret"],
+  ["user app on >hunter2 ~*", "auth.aclSecret"],
+  [`user app on "#${"ab".repeat(32)}" ~*`, "auth.aclSecret"],
+  ['{ "user": [\n"app on >hunter2"] }', "auth.aclSecret"],
+  ["masterauth hunter2", "Delete the line"],
+  ["etcd https://root:hunter2@etcd:2379", "envFrom"],
+  ...settingNames
+    .filter((name) => "secret" in settingTable[name])
+    .map((name) => [`${name} 'hunter2'`, "Secret"]),
+])("chart: the credentials in `%s` are refused", (config, remedy) => {
+  expect(() => renderConfig(config)).toThrow(remedy);
+  expect(() => renderConfig(config)).not.toThrow("hunter2");
+});
+
+test("chart: a config without credentials is accepted, and a change restarts the pods", () => {
+  const config = '# requirepass foobared\nrequirepass ""\nuser probe on nopass ~a>b +ping\n';
+  const checksumOf = (text: string) => /"checksum\/config":"\w+"/.exec(renderConfig(text))?.[0];
+  expect(checksumOf(config)).not.toBe(checksumOf(`${config}maxmemory 1gb\n`));
+});
+
+test("chart: users come from the ACL file in a Secret", async () => {
+  const port = await freePort();
+  const secrets = {
+    kek: { kek: randomBytes(32) },
+    users: { "users.acl": "user app on >secret ~* +@all\n" },
+    "db-strongroom": { password: "own" },
+  };
+  const objects = render("--set", "kek.existingSecret=kek,auth.aclSecret=users");
+  const ports = { STRONGROOM_PORT: String(port), STRONGROOM_HEALTH_PORT: String(await freePort()) };
+  const environment = { ...preparePod(objects, secrets, temporaryFolder()), ...ports };
+  const node = startProgram(["serve", "--bind", "127.0.0.1", "--admin-port", "0"], { environment });
+  await node.untilPrinted("is ready");
+  const client = await Client.open({ port });
+  expect(String(await client.call("GET", "key").catch(String))).toContain("NOAUTH");
+  expect(String(await client.call("AUTH", "app", "secret"))).toBe("OK");
+  expect(String(await client.call("AUTH", "own"))).toBe("OK");
+  await node.stop();
 });

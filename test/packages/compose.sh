@@ -1,7 +1,7 @@
 # Both files for Compose, with podman as the engine.
 . "$ROOT/test/packages/engine.sh"
 serve_engine
-echo PASSWORD=password >.env
+printf '%s\n' PASSWORD=password MEMORY=1g >.env
 cp "$FILES"/compose*.yaml .
 
 for file in compose.yaml compose-cluster.yaml; do

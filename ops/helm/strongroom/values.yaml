@@ -31,6 +31,10 @@ auth:
   # A Secret whose entry `key` has the password. Default: a hook creates one with a random password.
   existingSecret: ""
   key: password
+  # A Secret whose entry `aclKey` is an ACL file with further users. After changing it, restart the
+  # pods.
+  aclSecret: ""
+  aclKey: users.acl
 
 tls:
   # A Secret with tls.crt and tls.key, as cert-manager writes it. Clients then need TLS. The nodes
@@ -125,7 +129,7 @@ backup:
   # How far back a restore can go, such as 7d.
   keep: ""
 
-# Further settings, as lines of redis.conf.
+# Further settings, as lines of redis.conf. Passwords belong in Secrets: see `auth` and `envFrom`.
 config: ""
 # For the first start after a restore, if the backup has other passwords, users or limits than this
 # release: `stored` keeps those of the backup, and `startup` replaces them.

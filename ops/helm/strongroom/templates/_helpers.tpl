@@ -190,3 +190,32 @@ the state directory on the volume of the data.
 {{- else if (first .).Values.statePersistence.enabled }}yes
 {{- end }}
 {{- end }}
+
+{{/*
+Fails if `config` contains credentials. The pods show its checksum, with which anyone who may list
+them could confirm a guessed password. A line may be one of redis.conf, or a member of a JSON object.
+*/}}
+{{- define "strongroom.refuseCredentials" -}}
+{{- $config := .Values.config | default "" }}
+{{- $start := ternary `["']` `(?m)^[ \t]*["']?` (hasPrefix "{" (trim $config)) }}
+{{- $remedies := dict "requirepass" "Name its Secret in auth.existingSecret" "requirepass-digest" "Name the password's Secret in auth.existingSecret" }}
+{{- range list "etcd-password" "directory-etcd-password" "sentinel-password" "tls-key-file-pass" }}
+{{- $_ := set $remedies . (printf "Put it into a Secret as STRONGROOM_%s, and name that in envFrom" (upper . | replace "-" "_")) }}
+{{- end }}
+{{- range list "masterauth" "primaryauth" "tls-client-key-file-pass" }}
+{{- $_ := set $remedies . "Delete the line, which has no effect" }}
+{{- end }}
+{{- range $setting, $remedy := $remedies }}
+{{- /* An empty value is no password. */}}
+{{- if regexMatch (printf `(?i)%s%s["']?[ \t:]+(["'][^"'\n]|[^"'\s:])` $start $setting) $config }}
+{{- fail (printf "config contains %s, which the checksum in the pods' annotations would expose to guessing; nothing was changed. %s" $setting $remedy) }}
+{{- end }}
+{{- end }}
+{{- $user := ternary `(?s)"user"\s*:.*` `(?m)^[ \t]*["']?user["']?[ \t].*` (hasPrefix "{" (trim $config)) }}
+{{- if regexMatch (printf `(?i)%s[ \t"']([<>]\S|[#!][0-9a-f]{64})` $user) $config }}
+{{- fail "config contains a user's password or its digest, which the checksum in the pods' annotations would expose to guessing; nothing was changed. Move all user lines to a file users.acl, run: kubectl create secret generic strongroom-users --from-file=users.acl, and pass --set auth.aclSecret=strongroom-users" }}
+{{- end }}
+{{- if regexMatch `(?m)^[ \t]*[^#\s].*://[^/\s:@]*:[^/\s@]+@` $config }}
+{{- fail "config contains a URL with a password, which the checksum in the pods' annotations would expose to guessing; nothing was changed. Put the credentials into a Secret, and name that in envFrom" }}
+{{- end }}
+{{- end }}

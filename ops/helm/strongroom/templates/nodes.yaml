@@ -4,6 +4,7 @@
 {{- if not (or .Values.kek.existingSecret $otherKeks .Values.kek.services) }}
 {{- fail "Strongroom needs a key-encryption key; nothing was installed. Create one with: (set -C; umask 077; head -c 32 /dev/urandom >kek); kubectl create secret generic strongroom-kek --from-file=kek. Keep a copy of the file, and pass --set kek.existingSecret=strongroom-kek" }}
 {{- end }}
+{{- include "strongroom.refuseCredentials" . }}
 {{- if and .Values.backup.destination .Values.backup.existingClaim }}
 {{- fail "A backup has one destination; nothing was changed. Set only one of backup.destination and backup.existingClaim" }}
 {{- end }}
@@ -111,6 +112,9 @@ spec:
             - name: STRONGROOM_REQUIREPASS
               valueFrom:
                 secretKeyRef: { name: {{ include "strongroom.passwordSecret" . }}, key: {{ include "strongroom.passwordKey" . | quote }} }
+            {{- if .Values.auth.aclSecret }}
+            - { name: STRONGROOM_ACLFILE, value: /etc/strongroom/acl/users.acl }
+            {{- end }}
             {{- $files := ternary (list "file:/etc/strongroom/kek/kek") list (ne .Values.kek.existingSecret "") }}
             {{- range $otherKeks }}{{ $files = append $files (printf "file:/etc/strongroom/keks/%s/kek" .) }}{{ end }}
             - { name: STRONGROOM_KEK, value: {{ concat $files .Values.kek.services | join "," | quote }} }
@@ -218,7 +222,7 @@ spec:
             timeoutSeconds: 10
           {{- end }}
           resources: {{ toJson .Values.resources }}
-          {{- $secrets := merge (dict "kek" .Values.kek.existingSecret "tls" .Values.tls.existingSecret "console" .Values.console.tlsSecret) $etcdSecrets }}
+          {{- $secrets := merge (dict "acl" .Values.auth.aclSecret "kek" .Values.kek.existingSecret "tls" .Values.tls.existingSecret "console" .Values.console.tlsSecret) $etcdSecrets }}
           volumeMounts:
             - { name: data, mountPath: /var/lib/strongroom }
             {{- if $claims.state }}
@@ -253,6 +257,8 @@ spec:
             defaultMode: 256 # 0400
             {{- if eq $volume "kek" }}
             items: [{ key: {{ $.Values.kek.key | quote }}, path: kek }]
+            {{- else if eq $volume "acl" }}
+            items: [{ key: {{ $.Values.auth.aclKey | default "users.acl" | quote }}, path: users.acl }]
             {{- end }}
         {{- end }}
         {{- end }}

@@ -1,5 +1,4 @@
 {{- $name := include "strongroom.name" . }}
-# The settings may contain the passwords of ACL users.
 apiVersion: v1
 kind: Secret
 metadata: {{ include "strongroom.metadata" (list . "node" "-config") }}
