@@ -24,6 +24,7 @@ import { type ClosedLog, closeEtcdLogs } from "../storage/log/etcd/close.ts";
 import { EtcdHome } from "../storage/log/etcd/directory/home.ts";
 import { ClusterKeys } from "../storage/log/etcd/format/keys.ts";
 import { openEtcdGroups } from "../storage/log/etcd/groups.ts";
+import { EtcdCleaner } from "../storage/log/etcd/members/cleaner.ts";
 import { MemberList } from "../storage/log/etcd/members/member-list.ts";
 import { openEtcdRoot } from "../storage/log/etcd/open.ts";
 import { EtcdTls } from "./etcd-tls.ts";
@@ -117,6 +118,9 @@ export async function clusterOf(
       for (const commit of commits) commit();
     };
   };
-  const machine = supervised?.local(new MemberList(servers, { ...ports, random: systemRandom }));
+  const machine = supervised?.local(settings, {
+    members: new MemberList(servers, { ...ports, random: systemRandom }),
+    cleaner: new EtcdCleaner(servers, systemScheduler),
+  });
   return { root, machine, groups, peers, network, accessChecks, prepareTls, ...addresses };
 }

@@ -33,8 +33,8 @@ export interface LibrarySettings {
   readonly rotateOnStartup?: boolean | undefined;
   /**
    * Erase deleted data from nodes and backups (not etcd) within this time, such as 30d. To erase it
-   * from etcd's files, you also need a new KEK. In milliseconds, or a string such as `5m`. Default:
-   * none.
+   * from an external etcd, you also need a new KEK. In milliseconds, or a string such as `5m`.
+   * Default: none.
    */
   readonly eraseWithin?: number | string | undefined;
   /**

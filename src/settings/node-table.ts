@@ -109,7 +109,7 @@ export const encryptionSettings = {
     max: 3650 * dayMs,
     default: undefined,
     help: "erase deleted data from nodes and backups (not etcd) within this time, such as 30d",
-    details: "To erase it from etcd's files, you also need a new KEK.",
+    details: "To erase it from an external etcd, you also need a new KEK.",
     see: "erasure.md#erase-within-a-deadline",
     node: true,
     library: true,

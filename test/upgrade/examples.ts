@@ -49,6 +49,7 @@ type WithoutExample =
   | "evicted-keyspace"
   | "bounded-names"
   | "settings-in-bases"
+  | "erased-etcd-files"
   | "undivided-slots";
 
 const table: Record<Exclude<Feature, WithoutExample>, Omit<Example, "feature">> = {

@@ -24,7 +24,7 @@ export function addErase(program: Command, context: CliContext, stop: StopReques
       "Deletes the keys with these prefixes in all databases and all groups. This cannot be " +
         "undone, not even by a restore. An erasure cycle then removes them from the files, and " +
         "issues a certificate. The application must stop writing these keys first. In a " +
-        "cluster, etcd's files keep the data until you replace and destroy the KEKs.",
+        "cluster, an external etcd keeps the data until you replace and destroy the KEKs.",
     )
     .option("--prefix <text>", "key name prefix, not a pattern (repeatable)", collect)
     .option("--prefix-file <path>", "file with one prefix per line")

@@ -36,6 +36,7 @@ import { etcdDirOf } from "../settings/cluster.ts";
 import { settingsOf } from "../settings/read.ts";
 import type { Settings } from "../settings/resolve.ts";
 import { EtcdConnections } from "./etcd-connections.ts";
+import { EtcdFiles } from "./etcd-files.ts";
 import { Link, type NodeCalls, type NodeOrders, type SupervisorCalls, tlsPaths } from "./link.ts";
 
 const pauseMs = 100;
@@ -152,10 +153,12 @@ export class Supervised {
   }
 
   /** `ClusterParts.machine`. */
-  local(members: LocalMachine["members"]): LocalMachine {
+  local(settings: Settings, etcd: Pick<LocalMachine, "members" | "cleaner">): LocalMachine {
+    const files = new EtcdFiles(etcdDirOf(settings));
     const current = (): MemberFile => this.file;
     return {
-      members,
+      ...etcd,
+      searchEtcd: (search) => files.search(search),
       get file() {
         return current();
       },

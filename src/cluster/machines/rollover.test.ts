@@ -25,7 +25,7 @@ const node = {
   kekSet: { keks: [kek], configuredIds: [kek.id], openNamed: async () => kek, of: () => kek },
 };
 
-class Machine implements Omit<LocalMachine, "members" | "wrap"> {
+class Machine implements Omit<LocalMachine, "members" | "wrap" | "cleaner" | "searchEtcd"> {
   readonly address = "machine:6382";
   readonly nodeId = systemRandom.public(8).toString("hex");
   isMemberUp = true;

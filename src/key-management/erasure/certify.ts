@@ -16,6 +16,7 @@ import type { OldBackups } from "./backups.ts";
 import { type Statement, signedBytes, signStatement } from "./certificate.ts";
 import { plaintextCopies } from "./copies.ts";
 import type { ErasureReplica } from "./erasure-replica.ts";
+import { cleanedCycle } from "./own-etcd.ts";
 import { allGroups, ownGroup } from "./peers.ts";
 import { etcdFiles } from "./remains.ts";
 import { joinSlots, servedSlots } from "./slots.ts";
@@ -55,7 +56,7 @@ function uncheckedOf(replica: ErasureReplica, cycle: CycleRow): string[] {
   const { cluster } = replica;
   return [
     ...(hasUnknownBackup(replica) ? ["the backup: the leader runs without --backup"] : []),
-    ...(cluster === null ? [] : [etcdFiles]),
+    ...(cluster === null || cleanedCycle(replica) >= cycle.number ? [] : [etcdFiles]),
     ...(opaqueSince(replica.control) > cycle.index ? [watchFilter] : []),
     ...plaintextCopies(replica),
     "freed blocks of disks, snapshots of volumes, and copies of data directories",

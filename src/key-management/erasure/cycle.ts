@@ -29,6 +29,7 @@ import { Rotation } from "../rotation.ts";
 import { requireUploads, takeCleanBase } from "./backups.ts";
 import type { ErasureReplica } from "./erasure-replica.ts";
 import { countCall, flushCall, rewriteCall } from "./node-steps.ts";
+import { cleanEtcd } from "./own-etcd.ts";
 import { atEveryNode } from "./peers.ts";
 import { requireEncryption } from "./schedule.ts";
 import { changeRows, write } from "./writes.ts";
@@ -200,7 +201,13 @@ const retireKeys: Step = async (replica, cycle, progressed, requests) => {
   return { nodes, keks: [...new Set([...cycle.keks, ...rewrapKeks(replica, keys)])] };
 };
 
-const backup: Step = async (replica, cycle) => ({ baseMs: await takeCleanBase(replica, cycle) });
+const backup: Step = async (replica, cycle, progressed) => {
+  const erasures = replica.erasures.list("erasure");
+  const hurries = erasures.some((one) => one.cycle === cycle.number && one.urgent);
+  // This comes first, because etcd holds the least data right after the log has been purged.
+  await cleanEtcd(replica, { cycle: cycle.number, hurries }, progressed);
+  return { baseMs: await takeCleanBase(replica, cycle) };
+};
 
 const steps: Record<Exclude<CycleStep, "done">, Step> = {
   prepare,

@@ -21,8 +21,9 @@ import { eraseCall, readyCall, shareCall } from "./deletion.ts";
 import type { ErasureReplica } from "./erasure-replica.ts";
 import { marksOf } from "./marks.ts";
 import { countCall, flushCall } from "./node-steps.ts";
+import { etcdCleaningDelay, searchEtcdCall } from "./own-etcd.ts";
 import { erasureStep, ownGroup } from "./peers.ts";
-import { uncheckedIn } from "./remains.ts";
+import { etcdFiles, uncheckedIn } from "./remains.ts";
 import { requireEncryption } from "./schedule.ts";
 import { searchedShare } from "./search.ts";
 import { jobOf, summaryOf } from "./summary.ts";
@@ -60,9 +61,12 @@ const statusCall = definePeerCall(
     const search = erasures.get("search");
     const publicKey = signerOf(replica)?.publicKey ?? "";
     const cycle = erasures.get("erasure", id)?.cycle ?? summary.certificate;
+    const unchecked = uncheckedIn(erasures.get("certificate", cycle));
+    const delay = etcdCleaningDelay(replica);
+    const others = unchecked.filter((place) => place !== etcdFiles);
     return {
       ...summary,
-      unchecked: uncheckedIn(erasures.get("certificate", cycle)),
+      unchecked: delay === "" ? unchecked : [`${etcdFiles}, because ${delay}`, ...others],
       group: ownGroup(replica),
       publicKey,
       formerPublicKeys: usedPublicKeys(replica).filter((key) => key !== publicKey),
@@ -102,6 +106,7 @@ export const erasureCalls = [
   flushCall,
   countCall,
   recordCopyCall,
+  searchEtcdCall,
 ];
 
 /** @param present - Returns the node's current replica, which a cluster member may replace. */

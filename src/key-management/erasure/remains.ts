@@ -1,11 +1,13 @@
 /**
  * What an erasure has not reached. Hazard: etcd's files keep old log entries together with their
  * wrapped keys, so a KEK of that time still decrypts erased data. Every report takes this from the
- * certificates, so that none claims more than they do. See docs/decisions/0108-erasure.md.
+ * certificates, and from the later searches of own-etcd.ts, so that none claims more than they do.
+ * See docs/decisions/0108-erasure.md.
  * @module
  */
 import type { Statement } from "./certificate.ts";
 import type { ErasureReplica } from "./erasure-replica.ts";
+import { cleanedCycle } from "./own-etcd.ts";
 
 /** Stored certificates are recognized by this text, so it must not change. */
 export const etcdFiles = "the files and snapshots of etcd";
@@ -28,11 +30,16 @@ function etcdKeksOf(row: CertificateRow): readonly string[] {
 }
 
 /** Implements `ErasureSummary.keksToReplace`. */
-export function keksToReplace({ cluster, control, erasures }: ErasureReplica): string[] {
+export function keksToReplace(replica: ErasureReplica): string[] {
+  const { cluster, control, erasures } = replica;
   if (cluster === null) return [];
+  const isLeft = ({ number }: { number: number }): boolean => number > cleanedCycle(replica);
   const listed = new Set([
-    ...erasures.list("certificate").flatMap(etcdKeksOf),
-    ...erasures.list("ended").flatMap(({ keks }) => keks),
+    ...erasures.list("certificate").filter(isLeft).flatMap(etcdKeksOf),
+    ...erasures
+      .list("ended")
+      .filter(isLeft)
+      .flatMap(({ keks }) => keks),
   ]);
   if (listed.size === 0) return [];
   const used = new Set<string>();

@@ -7,7 +7,8 @@
  * - `deleting`: `deletion.ts` shares it with all groups, and `search.ts` deletes the matching keys.
  * - `confirming`: it waits until every group has finished and a base backup lists the erasure.
  * - `deleted`, `erasing`: when `schedule.ts` says so, `cycle.ts` re-encrypts all live data and
- *   retires the old keys. `node-steps.ts` does each node's share of that work.
+ *   retires the old keys. `node-steps.ts` does each node's share of that work, and
+ *   `own-etcd.ts` cleans the files of the cluster's own etcd.
  * - `expiring`: `backups.ts` waits for the older backups to expire, and prunes them.
  * - `erased`: `certify.ts` has signed the group's statement.
  * Every node watches the deadline, because the leader may lack the setting, or there may be no
@@ -37,6 +38,7 @@ import { certify } from "./certify.ts";
 import { beginCycle, continueCycle } from "./cycle.ts";
 import { confirmDeletions, deleteKeys } from "./deletion.ts";
 import type { ErasureReplica } from "./erasure-replica.ts";
+import { cleanEtcd, isEtcdCleaningDue } from "./own-etcd.ts";
 import { erasureStep } from "./peers.ts";
 import { isCycleDue, nextCycleMs } from "./schedule.ts";
 import { summaryOf } from "./summary.ts";
@@ -111,7 +113,11 @@ function addLeaderJobs(replica: ErasureReplica, requests: KeyRequests, scope: Jo
   const needsCertificate = (): boolean => erasures.all("ended").size > 0;
   add("erasure-deletion", has("deleting"), (progressed) => deleteKeys(replica, progressed));
   add("erasure-confirmation", has("confirming"), () => confirmDeletions(replica));
-  add("erasure-cycle", needsCycle, async (progressed) => {
+  // One job does both, so that two members of etcd are never defragmented at once.
+  const hasWork = (): boolean => needsCycle() || isEtcdCleaningDue(replica);
+  add("erasure-cycle", hasWork, async (progressed) => {
+    const last = erasures.get("cycle")?.number ?? 0;
+    if (!needsCycle()) return cleanEtcd(replica, { cycle: last, hurries: false }, progressed);
     if (!isCycleOpen()) await beginCycle(replica);
     await continueCycle(replica, requests, progressed);
   });

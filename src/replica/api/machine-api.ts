@@ -4,6 +4,7 @@
  * @module
  */
 import type { Kek } from "../../control/deks.ts";
+import type { EtcdCleaner } from "../../storage/log/etcd/members/cleaner.ts";
 import type { MemberList } from "../../storage/log/etcd/members/member-list.ts";
 import { machinesMax, majorityOf, votersMin } from "../../storage/log/etcd/members/plan.ts";
 
@@ -94,6 +95,24 @@ export const isReadReplica = (
 export const copiesMinOf = ({ voters }: Pick<MemberFile, "voters">): number =>
   voters.length >= machinesMax ? majorityOf(machinesMax) : 1;
 
+/**
+ * A file of a machine's etcd that still has old log entries or an old keyring.
+ * - `database`: it needs a defragmentation.
+ * - `open-wal`: the newest file of etcd's own log, which has to fill up.
+ * - `closed-wal`: an older one, which etcd deletes some time after its next snapshot.
+ * - `other`: a file that etcd does not clean up.
+ */
+export interface EtcdRemains {
+  readonly kind: "database" | "open-wal" | "closed-wal" | "other";
+  readonly path: string;
+}
+
+export interface EtcdSearch {
+  /** Log entries and keyrings below this log index are old. */
+  readonly index: number;
+  readonly scope: "database" | "all";
+}
+
 /** What a node gets from its supervisor. */
 export interface LocalMachine {
   readonly file: MemberFile;
@@ -101,6 +120,9 @@ export interface LocalMachine {
     MemberList,
     "examine" | "removeSpare" | "removeExtraUrls" | "moveLeader" | "walSyncs"
   >;
+  readonly cleaner: Pick<EtcdCleaner, "compact" | "statusOf" | "defragment" | "fill">;
+  /** @returns the first file with old data, or null. @throws DATA_DIR_UNUSABLE. */
+  searchEtcd(search: EtcdSearch): Promise<EtcdRemains | null>;
   /** Resolves once the change is durable. */
   update(change: Partial<MemberFile>): Promise<void>;
   /** Wraps the authority's secret, and checks that the KEK can unwrap it. @throws KEK_*. */

@@ -83,6 +83,17 @@ export interface CycleRow {
   readonly baseMs: number;
 }
 
+/** How far the cluster's own etcd has been cleaned. */
+export interface EtcdRow {
+  /** No file of etcd has data that this cycle or an earlier one has erased. */
+  readonly cleanedCycle: number;
+  /** The cycle that is being cleaned up after, and the log index of its last key change. */
+  readonly cycle: number;
+  readonly index: number;
+  /** True once the database files are clean, so that only etcd's own log is left. */
+  readonly isDefragmented: boolean;
+}
+
 /** The content of each kind of row. A row's name is its kind, a colon, and an optional id. */
 interface Rows {
   erasure: ErasureRow;
@@ -93,6 +104,7 @@ interface Rows {
   due: true;
   /** A cycle that has finished but has no certificate yet. */
   ended: CycleRow;
+  etcd: EtcdRow;
   /** The hosts that have received the data as Redis replicas, each with its first request. */
   copies: readonly { readonly host: string; readonly sinceMs: number }[];
   /** `text` is the signed statement. */

@@ -64,6 +64,8 @@ export function erasedInEtcd(kekIds: readonly string[]): Pick<Risk, "what" | "to
     what: `erased data may remain in etcd's files, where the current ${keks} can decrypt it`,
     todo:
       "replace each such KEK with `strongroom keys rewrap --replace ID --by SPEC`, remove it " +
-      "from the configuration, and destroy it (docs/operations/erasure.md#erasure-in-a-cluster)",
+      "from the configuration, and destroy it. A cluster from `cluster init` cleans these files " +
+      "itself, and `strongroom erase status` shows what it is waiting for " +
+      "(docs/operations/erasure.md#erasure-in-a-cluster)",
   };
 }

@@ -208,7 +208,7 @@ export class MemberList {
   }
 }
 
-function unreachable(cause: unknown): never {
+export function unreachable(cause: unknown): never {
   if (!(cause instanceof GrpcError)) throw cause;
   throw new StrongroomError("LOG_UNREACHABLE", cause.message, { cause });
 }
