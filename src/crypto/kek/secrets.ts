@@ -6,6 +6,7 @@
 
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { BlockingFiles, ReadStatus, Volumes } from "../../base/ports.ts";
+import { fileText } from "../../base/text-file.ts";
 import { isPrivate, judged } from "../../platform/disk/secret-file.ts";
 import { type Environment, takeVariable } from "../../platform/process/variables.ts";
 import { withFetchedFiles } from "../../platform/volumes/prefetch.ts";
@@ -24,6 +25,8 @@ interface SecretRules {
   readonly shared: boolean;
   /** Default: 64 KiB. */
   readonly bytesMax?: number;
+  /** See `fileText`. */
+  readonly encoding?: "latin1";
 }
 
 /** The settings name no credentials, so unlike a missing file, this lasts until a restart. */
@@ -82,8 +85,16 @@ export async function readSecretText(
     const code = String((error as NodeJS.ErrnoException | null)?.code ?? "unreadable");
     throw new StrongroomError("KEK_CREDENTIALS", `${shownPath(path)}: ${code}`);
   }
-  const text = bytes.toString("utf8").trim();
-  bytes.fill(0);
+  let text: string;
+  try {
+    text = fileText(bytes, shownPath(path), rules.encoding).trim();
+  } catch (error) {
+    throw error instanceof StrongroomError
+      ? new StrongroomError("KEK_CREDENTIALS", error.detail)
+      : error;
+  } finally {
+    bytes.fill(0);
+  }
   if (text === "") throw new StrongroomError("KEK_CREDENTIALS", `${path} is empty`);
   return text;
 }
@@ -93,7 +104,11 @@ export async function readSecretText(
  * @throws KEK_CREDENTIALS if the file is missing or empty, or if other users can replace it.
  */
 export function readCertificates(volumes: Volumes, path: string): Promise<string> {
-  return readSecretText(volumes, path, { shared: true, bytesMax: bundleBytesMax });
+  return readSecretText(volumes, path, {
+    shared: true,
+    bytesMax: bundleBytesMax,
+    encoding: "latin1",
+  });
 }
 
 function checkSecretFile(path: string, status: ReadStatus, rules: SecretRules): void {

@@ -16,8 +16,9 @@ interface AwsSettings {
   /** Path of a PEM file that replaces the default certificate authorities. */
   readonly caBundle: string | null;
   readonly s3Endpoint: string | null;
-  /** Set for KMS alone. */
+  /** Set for that service alone. */
   readonly kmsEndpoint: string | null;
+  readonly stsEndpoint: string | null;
   /** Set for all services. */
   readonly genericEndpoint: string | null;
   /** One of `path`, `virtual` or `auto`. The value is not validated. */
@@ -77,12 +78,14 @@ export function awsSettings(
     variable("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL") ??
     config.get(`services ${setting("services")}/s3.endpoint_url`) ??
     setting("endpoint_url");
-  const kmsEndpoint =
-    variable("AWS_ENDPOINT_URL_KMS") ??
-    config.get(`services ${setting("services")}/kms.endpoint_url`) ??
-    null;
+  const endpointOf = (service: string): string | null => {
+    if (ignoresEndpoints?.toLowerCase() === "true") return null;
+    const inProfile = config.get(`services ${setting("services")}/${service}.endpoint_url`);
+    return variable(`AWS_ENDPOINT_URL_${service.toUpperCase()}`) ?? inProfile ?? null;
+  };
   return {
-    kmsEndpoint: ignoresEndpoints?.toLowerCase() === "true" ? null : kmsEndpoint,
+    kmsEndpoint: endpointOf("kms"),
+    stsEndpoint: endpointOf("sts"),
     genericEndpoint: variable("AWS_ENDPOINT_URL") ?? setting("endpoint_url"),
     region: variable("AWS_REGION", "AWS_DEFAULT_REGION") ?? setting("region"),
     caBundle: inHome(variable("AWS_CA_BUNDLE") ?? setting("ca_bundle")),

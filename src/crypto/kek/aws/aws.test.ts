@@ -4,6 +4,8 @@
 // simulates failures.
 // @module-tag slow
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import http from "node:http";
+import https from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, expect, test, vi } from "vitest";
@@ -256,4 +258,30 @@ test("aws: KMS uses an endpoint that is set for it, but not one for all services
   expect(await routeWith(generic, services)).toEqual(["127.0.0.3", false]);
   const own = { ...generic, AWS_ENDPOINT_URL_KMS: "http://127.0.0.4" };
   expect(await routeWith(own, services)).toEqual(["127.0.0.4", false]);
+});
+
+test.for([
+  [{}, "sts.eu-central-1.amazonaws.com"],
+  [{ AWS_ENDPOINT_URL_STS: "http://127.0.0.4" }, "127.0.0.4"],
+] as const)("aws: a role's token is not sent to the endpoint for all services: %j", async (row) => {
+  const token = join(mkdtempSync(join(folder, "token-")), "token");
+  writeFileSync(token, "secret");
+  const environment = {
+    ...row[0],
+    AWS_ENDPOINT_URL: "http://127.0.0.2:1",
+    AWS_ROLE_ARN: "arn:aws:iam::111122223333:role/node",
+    AWS_WEB_IDENTITY_TOKEN_FILE: token,
+    AWS_EC2_METADATA_DISABLED: "true",
+  };
+  for (const [name, value] of Object.entries(environment)) vi.stubEnv(name, value);
+  const hosts = new Set<unknown>();
+  const notSent = (options: unknown): never => {
+    hosts.add((options as http.RequestOptions).host);
+    throw new Error("not sent");
+  };
+  using _plain = vi.spyOn(http, "request").mockImplementation(notSent);
+  using _secure = vi.spyOn(https, "request").mockImplementation(notSent);
+  const kek = await open(`aws:${sharedKeys[0].arn}`, environment);
+  await expect(kek.wrap(dek(), binding)).rejects.toThrow();
+  expect([...hosts]).toEqual([row[1]]);
 });

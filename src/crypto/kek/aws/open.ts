@@ -145,13 +145,18 @@ class AwsKms implements RemoteKms {
     const { region, profile } = this.#spec;
     const credentials = await this.#credentials();
     const { environment, volumes } = this.#deps;
-    const { caBundle, kmsEndpoint, genericEndpoint } = await withKekFiles(volumes, (files) =>
-      awsSettings(environment, files, profile),
-    );
+    const found = await withKekFiles(volumes, (files) => awsSettings(environment, files, profile));
+    const { caBundle, kmsEndpoint, stsEndpoint, genericEndpoint } = found;
     const authorities = await authoritiesAt(volumes, caBundle);
     const endpoint = this.#spec.endpoint ?? kmsEndpoint;
     this.#ignoresEndpoint = endpoint === null && genericEndpoint !== null;
+    // The credential providers pass this to STS, whose requests would let a service use the key.
+    const sts = {
+      ignoreConfiguredEndpointUrls: true,
+      ...(stsEndpoint && { endpoint: stsEndpoint }),
+    };
     const client = new sdk.KMSClient({
+      ...{ clientConfig: sts },
       region,
       ignoreConfiguredEndpointUrls: true,
       ...uncachedFiles,
