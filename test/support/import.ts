@@ -61,7 +61,7 @@ export async function startSource(peer: Peer, ...flags: string[]) {
 export type Source = Awaited<ReturnType<typeof startSource>>;
 
 export function importer(...words: string[]): Process {
-  const to = ["--to", `redis://127.0.0.1:${node.port}`];
+  const to = words.includes("--to") ? [] : ["--to", `redis://127.0.0.1:${node.port}`];
   const child = startProgram(["import", ...to, ...words]);
   closers.push(() => child.alive && child.signal("SIGKILL"));
   return child;
