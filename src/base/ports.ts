@@ -208,6 +208,12 @@ export interface Disk {
   readonly descriptorsMax: number;
   open(path: string, options: OpenOptions): DiskFile;
   /**
+   * Creates a file (0600) that has no name until `link` is called, and so does not outlive a killed
+   * process. Returns null, or is absent, where that is not supported.
+   * @param unused - A free name in the file's directory, which is used briefly for an empty file.
+   */
+  createUnnamed?(unused: string): { readonly file: DiskFile; link(path: string): void } | null;
+  /**
    * Reads row n of `rows` from `files[n]` into `target`, for all n below `count`. A row has
    * `readRow` integers: `room, at, length, position, result`. The disk may overwrite `room`. It
    * sets `result` to `length` if `readCached` would succeed; after any other result, read the row

@@ -1,7 +1,9 @@
 /**
  * Exports a backup as a single RDB file. Each group is restored into a directory next to the file,
- * which is unreadable without the backup, and is read from there. The file gets its final
- * name only when it is complete. Search indexes go into a second file, as commands.
+ * which is unreadable without the backup, and is read from there. The file is plaintext, so it
+ * has no name until it is complete, and a killed export leaves nothing of it. Where the system does
+ * not support that, its name ends with `.partial`. Search indexes go into a second file, as
+ * commands.
  * @module
  */
 
@@ -115,7 +117,8 @@ export function exportRdb(request: ExportRequest, deps: RestoreDeps): Promise<Ex
       if (left !== null) removeTree(disk, each);
       checkFile(disk, each);
     }
-    const file = disk.open(partial, { mode: "create" });
+    const unnamed = disk.createUnnamed?.(partial) ?? null;
+    const file = unnamed?.file ?? disk.open(partial, { mode: "create" });
     held.defer(() => removeTree(disk, partial));
     held.defer(() => file.close());
     const rdb = new RdbFile(file);
@@ -131,7 +134,8 @@ export function exportRdb(request: ExportRequest, deps: RestoreDeps): Promise<Ex
     rdb.finish();
     checkFile(disk, path);
     if (indexes.commands !== "") writeText(disk, indexFile, indexes.commands);
-    disk.rename(partial, path);
+    if (unnamed === null) disk.rename(partial, path);
+    else unnamed.link(path);
     disk.syncDirectory(dirname(path));
     const { keys, libraries } = encoder;
     const sizes = { keys, libraries: libraries.size, bytes: rdb.bytes, rdbVersion: rdb.version };

@@ -41,6 +41,7 @@ import { lockFile } from "./lock.ts";
 import { readEach } from "./read-many.ts";
 import { overwriteAsync, replaceFile, replaceFileAsync } from "./replace.ts";
 import { unlinkInPieces } from "./unlink.ts";
+import { nameFile, openUnnamed } from "./unnamed.ts";
 
 const directoryMode = 0o700;
 const fileMode = 0o600;
@@ -75,6 +76,13 @@ export class NodeDisk implements Disk {
       flags &= ~constants.O_EXCL;
     }
     return new NodeFile(path, openSync(path, flags, fileMode), false, this.#native);
+  }
+
+  createUnnamed(unused: string) {
+    const fd = openUnnamed(unused, fileMode);
+    if (fd === null) return null;
+    const file = new NodeFile(unused, fd, false, this.#native);
+    return { file, link: (path: string) => nameFile(fd, path) };
   }
 
   readMany(files: readonly DiskFile[], target: Uint8Array, rows: Uint32Array, count: number): void {
