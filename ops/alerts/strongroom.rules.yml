@@ -175,6 +175,15 @@ groups:
         annotations:
           summary: 'The standby {{ $labels.instance }} is more than a minute behind'
           description: 'Read its log, and check the primary and its backup. See docs/operations/second-site.md'
+      # A standby that keeps trying reports its problem only between two attempts.
+      - alert: StrongroomStandbyStalled
+        expr: 'max_over_time(strongroom_standby_stalled[2m]) == 1'
+        for: 3m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The standby {{ $labels.instance }} cannot continue: {{ $labels.code }}'
+          description: 'Its log says what it is waiting for, such as disk space. See docs/operations/second-site.md'
       - alert: StrongroomBackupBehind
         expr: 'strongroom_backup_lag_seconds > 30'
         for: 1m

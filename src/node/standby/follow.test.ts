@@ -12,8 +12,10 @@ import { chooser } from "../../platform/testing/chooser.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
 import { pause, until } from "../../platform/testing/wait.ts";
+import { standbyPages } from "../../servers/admin/standby-pages.ts";
 import { BackupRig, replicaOf, shipped } from "../restore/testing/rig.ts";
 import { fresh } from "../testing/harness.ts";
+import type { StandbyStatus } from "./follow.ts";
 import { count, counter, loseHead, SecondSite, twoSites } from "./testing/site.ts";
 
 const slow = { tags: "slow" } as const;
@@ -316,6 +318,17 @@ describe("the standby's disk", slow, () => {
     site.start();
     await pause(30_000);
     await until(() => site.copy === 2);
+    await site.takeOverFrom(node);
+  });
+
+  test("a standby reports its free disk space like a node", async () => {
+    const { node, site } = await twoSites();
+    const metrics = async () =>
+      (await standbyPages(site.status as StandbyStatus)["/metrics"]()).text;
+    site.disk.freeBytes = () => 12_345_678;
+    await pause(10_000);
+    expect(await metrics()).toMatch(/^strongroom_disk_free_bytes 1\d{7}$/m);
+    expect(await metrics()).toMatch(/^strongroom_disk_reserve_bytes [1-9]/m);
     await site.takeOverFrom(node);
   });
 

@@ -55,6 +55,8 @@ export interface StandbyStatus {
   readonly isStarting: boolean;
   /** Why it cannot continue, or null. */
   readonly problem: StrongroomError | null;
+  /** As for a node. Absent while no copy is open. */
+  readonly disk?: { readonly freeBytes: number; readonly reserveBytes: number } | undefined;
 }
 
 export class Follower {
@@ -84,7 +86,8 @@ export class Follower {
     // The silence counts even if this machine's clock is behind the primary's.
     const ageMs = Math.max(standby.clock.nowMs() - timeMs, standby.silentMs);
     const lagMs = Math.max(0, ageMs - (isIdle ? idleMsMax : 0));
-    return { timeline, index, timeMs, lagMs, isStarting, problem };
+    const disk = standby.copy?.replica.space.usage;
+    return { timeline, index, timeMs, lagMs, isStarting, problem, disk };
   }
 
   /**

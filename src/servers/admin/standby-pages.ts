@@ -16,7 +16,7 @@ const check = async (isOk: boolean): Promise<Page> => {
   return { status: isOk ? 200 : 503, type: "text/plain", text: "" };
 };
 
-async function metricsOf({ lagMs, timeMs, index, problem }: StandbyStatus): Promise<Page> {
+async function metricsOf({ lagMs, timeMs, index, problem, disk }: StandbyStatus): Promise<Page> {
   const all = new Registry();
   const gauge = (name: string, help: string, ...labelNames: string[]) =>
     new Gauge({ name: `strongroom_standby_${name}`, help, labelNames, registers: [all] });
@@ -25,6 +25,13 @@ async function metricsOf({ lagMs, timeMs, index, problem }: StandbyStatus): Prom
   gauge("applied_index", "The last log entry that the standby has applied").set(index);
   const stalled = gauge("stalled", "1 while it cannot continue, with the error code", "code");
   if (problem !== null) stalled.set({ code: problem.code }, 1);
+  if (disk !== undefined) {
+    // These have the names of a node's metrics, so that the same alert covers both.
+    const ofDisk = (name: string, help: string) =>
+      new Gauge({ name: `strongroom_disk_${name}`, help, registers: [all] });
+    ofDisk("free_bytes", "Free space of the data volume").set(disk.freeBytes);
+    ofDisk("reserve_bytes", "Space that a node reserves on it").set(disk.reserveBytes);
+  }
   return { status: 200, type: all.contentType, text: await all.metrics() };
 }
 

@@ -60,6 +60,7 @@ const cases: readonly Case[] = [
   ["WritesRefused", 7, { 'strongroom_writes_refused{code="NODE_DISK_FULL"}': event }],
   ["RecordsDoNotOpen", 6, { 'strongroom_encryption_failures_total{code="STORE_DAMAGED"}': event }],
   ["StandbyBehind", 3, { strongroom_standby_lag_seconds: always(61) }],
+  ["StandbyStalled", 6, { 'strongroom_standby_stalled{code="A"}': "1 stale 1 stale 1 stale 1" }],
   ["BackupBehind", 2, { strongroom_backup_lag_seconds: always(31) }],
   ["NotEncrypted", 61, { strongroom_encryption_enabled: always(0) }],
   [
@@ -159,6 +160,8 @@ const harmless = {
   'strongroom_cluster_info{group_number="1"}': always(1),
   'strongroom_encryption_key_writes_left{state="active",purpose="peer"}': always(0),
   'up{instance="app",job="app"}': always(0),
+  // A standby that has waited for one record.
+  'strongroom_standby_stalled{code="BACKUP_OBJECT_MISSING"}': "1 stale",
   'nodejs_eventloop_lag_p99_seconds{instance="app"}': always(1),
   'strongroom_info{instance="old",node="c"}': "1 stale",
   'strongroom_info{instance="new",node="c"}': "_ 1x2000",
