@@ -23,6 +23,14 @@ export const backupErrors = {
       "restore the object from a copy or from an older version in the bucket, and remove any " +
       "lifecycle rule that expires current objects at the destination",
   },
+  BACKUP_OBJECT_ARCHIVED: {
+    retryable: false,
+    what: "a backup object has been moved to an archive, from which it cannot be read",
+    kept: "points in time that do not depend on this object can still be restored",
+    todo:
+      "remove the lifecycle rule that archives objects at the destination; to use this object, " +
+      "first retrieve it with the service's own tools",
+  },
   BACKUP_AHEAD: {
     retryable: false,
     what:
@@ -47,6 +55,17 @@ export const backupErrors = {
       "if it was a drill, correct --backup or the mount and start again, or start once with " +
       "--backup-new-timeline to use this destination; if it was real, stop all of the old " +
       "machines, and let them join the recovered cluster",
+  },
+  BACKUP_REPLACED: {
+    retryable: false,
+    what:
+      "this database was restored or promoted elsewhere while it was down, and that database may " +
+      "have replaced it, or may be a test copy",
+    kept: "this node has served nothing, and its data and the backup are unchanged",
+    todo:
+      "if the other database has replaced this one, keep this one stopped, and see " +
+      "docs/operations/second-site.md; if it is a test copy, start once with " +
+      "--backup-new-timeline, in a cluster on every node",
   },
   BACKUP_INCOMPLETE: {
     retryable: false,

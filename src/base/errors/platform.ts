@@ -67,10 +67,12 @@ export const platformErrors = {
   DESTINATION_UNSUITABLE: {
     retryable: false,
     what:
-      "the backup destination does not support conditional writes, so objects could be " +
-      "overwritten",
+      "the backup destination lacks conditional writes or ordered listings, so objects could be " +
+      "overwritten or overlooked",
     kept: "no backup was written there",
-    todo: "use a service that supports `If-None-Match: *`, or a file system with hard links",
+    todo:
+      "use a file system with hard links, or a service that supports `If-None-Match: *` and " +
+      "lists names in order; see docs/operations/backup.md",
   },
   DISK_LOCK_UNSUPPORTED: {
     retryable: false,

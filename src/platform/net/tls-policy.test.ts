@@ -57,7 +57,7 @@ async function s3(port: number, ca: string): Promise<void> {
     encryption: {},
     endpoint: urlOf(port),
     connection: { ca, environment: {} },
-    credentials: { accessKeyId: "a", secretAccessKey: "b" },
+    credentials: async () => ({ accessKeyId: "a", secretAccessKey: "b" }),
   });
   await objects.create("a", Buffer.of(1)).finally(() => objects.close());
 }

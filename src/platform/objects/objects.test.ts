@@ -64,7 +64,7 @@ test("a destination that overwrites objects is unsuitable", async () => {
   await expect(checkCreateOnce(store, "a")).rejects.toThrow("DESTINATION_UNSUITABLE");
 });
 
-test("S3 takes its settings from the environment, and removes the credentials there", () => {
+test("S3 takes its settings from the environment, and removes the credentials there", async () => {
   const environment = {
     AWS_ENDPOINT_URL: "http://all:1",
     AWS_ENDPOINT_URL_S3: "http://s3:1",
@@ -78,13 +78,10 @@ test("S3 takes its settings from the environment, and removes the credentials th
     endpoint: "http://s3:1",
   });
   expect(environment).not.toHaveProperty("AWS_SECRET_ACCESS_KEY");
-  expect(parseDestination("s3://b", { environment, backupEndpoint: "https://flag" })).toMatchObject(
-    {
-      path: "",
-      endpoint: "https://flag",
-      credentials: { secretAccessKey: "secret" },
-    },
-  );
+  const second = parseDestination("s3://b", { environment, backupEndpoint: "https://flag" });
+  expect(second).toMatchObject({ path: "", endpoint: "https://flag" });
+  const credentials = second.kind === "s3" && (await second.credentials?.());
+  expect(credentials).toMatchObject({ secretAccessKey: "secret" });
 });
 
 test.each(["", "gs://b/p", "s3:/b", "s3://", "s3://id:secret@b/p", "s3://b/../p"])(

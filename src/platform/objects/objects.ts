@@ -16,6 +16,8 @@ export interface StoredObject {
   /** The whole name, including the prefix of the listing. */
   readonly name: string;
   readonly bytes: number;
+  /** The storage class, if the object is in an archive from which `get` cannot read it. */
+  readonly archive?: string;
 }
 
 export interface CallOptions {
@@ -28,7 +30,7 @@ export interface ListOptions extends CallOptions {
   readonly after?: string;
   /** Default: all. */
   readonly limit?: number;
-  /** Called regularly while a directory is read, which takes long even for a low `limit`. */
+  /** Called regularly during a listing, which can take long even for a low `limit`. */
   readonly progressed?: () => void;
 }
 
@@ -57,13 +59,13 @@ export interface ObjectStore {
    * @throws DESTINATION_UNREACHABLE: the object may exist, or may appear later. DESTINATION_FULL.
    */
   create(name: string, bytes: Uint8Array, options?: CallOptions): Promise<"created" | "exists">;
-  /** @returns null if there is no such object. */
+  /** @returns null if there is no such object. @throws BACKUP_OBJECT_ARCHIVED. */
   get(name: string, options?: CallOptions): Promise<Buffer | null>;
   /** The objects whose names begin with `prefix`, at any depth, in ascending order of names. */
   list(prefix: string, options?: ListOptions): Promise<StoredObject[]>;
   /**
    * Returns the sorted next components of the names below `prefix`, for names that have further
-   * components.
+   * components. A bucket with versions may also return a folder whose objects have been deleted.
    * @param prefix - Must be empty or end with `/`.
    */
   folders(prefix: string, options?: CallOptions): Promise<string[]>;

@@ -8,13 +8,14 @@ import { resolve } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
 import { followingAuthorities } from "../net/agents.ts";
 import { awsSettings } from "../net/aws-settings.ts";
-import { type Environment, takeVariable } from "../process/variables.ts";
+import type { Environment } from "../process/variables.ts";
 import { blockingFiles } from "../volumes/file-calls.ts";
 import { systemVolumes } from "../volumes/volumes.ts";
 import { addressingStyles, type BucketOptions } from "./bucket-options.ts";
 import { DirectoryObjects } from "./directory.ts";
 import type { ObjectStore } from "./objects.ts";
 import { type S3Destination, S3Objects } from "./s3.ts";
+import { credentialsIn } from "./s3-credentials.ts";
 
 /** It may contain credentials, so only `url` may be logged. */
 type Destination = { readonly kind: "directory"; readonly url: string } | S3Destination;
@@ -89,14 +90,6 @@ function authoritiesIn(caBundle: string | null) {
   } catch (error) {
     throw invalid(`the AWS CA bundle ${caBundle} cannot be read: ${Object(error).code}`);
   }
-}
-
-function credentialsIn(environment: Environment) {
-  const accessKeyId = takeVariable(environment, ["AWS_ACCESS_KEY_ID"], blockingFiles);
-  const secretAccessKey = takeVariable(environment, ["AWS_SECRET_ACCESS_KEY"], blockingFiles);
-  const sessionToken = takeVariable(environment, ["AWS_SESSION_TOKEN"], blockingFiles);
-  if (accessKeyId === null || secretAccessKey === null) return null;
-  return { accessKeyId, secretAccessKey, ...(sessionToken === null ? {} : { sessionToken }) };
 }
 
 /** Does not make any requests or create anything. @throws DESTINATION_INVALID. */

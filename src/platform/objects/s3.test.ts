@@ -8,7 +8,7 @@ import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { makeCertificate, type TestCertificate } from "../testing/certificate.ts";
 import { startProxy } from "../testing/forward-proxy.ts";
 import type { BucketOptions } from "./bucket-options.ts";
@@ -22,15 +22,20 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(folder, { recursive: true }));
 
+/** The code of an error, or a whole body in XML. */
 type Answer = readonly [status: number, code: string];
 
-async function serve(isTls: boolean, answer = (_: IncomingMessage): Answer => [200, ""]) {
+async function serve(
+  isTls: boolean,
+  answer = (_: IncomingMessage): Answer => [200, ""],
+  name = "",
+) {
   const requests: IncomingMessage[] = [];
   const listener: RequestListener = (request, response) => {
     requests.push(request);
     const [status, code] = answer(request);
-    const body = code && `<Error><Code>${code}</Code></Error>`;
-    request.resume().on("end", () => response.writeHead(status).end(body));
+    const body = /^\w+$/.test(code) ? `<Error><Code>${code}</Code></Error>` : code;
+    request.resume().on("end", () => response.writeHead(status, { server: name }).end(body));
   };
   const server = isTls ? createTlsServer(tls, listener) : createServer(listener);
   await once(server.listen(0, "127.0.0.1"), "listening");
@@ -154,4 +159,98 @@ test("S3: the AWS profile applies unless a variable or a setting overrides it", 
   const ignoring = parse({ AWS_IGNORE_CONFIGURED_ENDPOINT_URLS: "true" });
   expect(ignoring).toMatchObject({ endpoint: null, usesPathStyle: false });
   expect(() => parse({ AWS_CA_BUNDLE: join(folder, "none") })).toThrow(/CA bundle.*ENOENT/);
+});
+
+async function answering(status: number, body: string) {
+  return open(`http://127.0.0.1:${(await serve(false, () => [status, body])).port}`);
+}
+
+function listingOf(keys: readonly string[], end = "<IsTruncated>false</IsTruncated>") {
+  const rows = keys.map((text) => {
+    const [key, storageClass] = text.split(" ");
+    const ofClass = storageClass ? `<StorageClass>${storageClass}</StorageClass>` : "";
+    return `<Contents><Key>${key}</Key><Size>1</Size>${ofClass}</Contents>`;
+  });
+  return answering(200, `<ListBucketResult>${rows.join("")}${end}</ListBucketResult>`);
+}
+
+test("S3: a listing has only the requested names, and marks archived objects", async () => {
+  const keys = ["da/p/3", "db/p/1", "db/p/2 GLACIER", "db/p/3 GLACIER_IR", "db/p/4 NEW", "db/q/5"];
+  expect(await (await listingOf(keys)).list("p/", { after: "p/1" })).toEqual([
+    { name: "p/2", bytes: 1, archive: "GLACIER" },
+    { name: "p/3", bytes: 1 },
+    { name: "p/4", bytes: 1 },
+  ]);
+  const archived = await answering(403, "InvalidObjectState");
+  await expect(archived.get("p/2")).rejects.toThrow("[BACKUP_OBJECT_ARCHIVED] p/2");
+});
+
+test("S3: neither a page of a proxy nor an unfinished listing counts as complete", async () => {
+  const unfinished = await listingOf(["db/a"], "<IsTruncated>true</IsTruncated>");
+  for (const store of [unfinished, await answering(200, "<html><p>Log in</p></html>")]) {
+    await expect(store.list("")).rejects.toThrow("DESTINATION_UNREACHABLE");
+    await expect(store.folders("")).rejects.toThrow("DESTINATION_UNREACHABLE");
+  }
+  await expect(unfinished.oldVersions("")).rejects.toThrow("DESTINATION_UNREACHABLE");
+  expect(await (await listingOf([])).list("")).toEqual([]);
+});
+
+test("S3: names must be in order within a folder, but folders need not be", async () => {
+  await expect((await listingOf(["db/a/2", "db/a/1"])).list("")).rejects.toThrow("UNSUITABLE");
+  expect(await (await listingOf(["db/a/1", "db/a-b/1"])).list("")).toHaveLength(2);
+});
+
+test("S3: only the service's own code means that it lacks a feature", async () => {
+  const lacking = await answering(501, "NotImplemented");
+  await expect(lacking.create("a", Buffer.of(1))).rejects.toThrow("DESTINATION_UNSUITABLE");
+  expect(await lacking.oldVersions("")).toEqual([]);
+  const proxy = await answering(501, "");
+  await expect(proxy.create("a", Buffer.of(1))).rejects.toThrow("DESTINATION_UNREACHABLE");
+  await expect(proxy.oldVersions("")).rejects.toThrow("DESTINATION_UNREACHABLE");
+  await (await answering(404, "NoSuchKey")).delete("a");
+});
+
+test.for(["variable", "profile"])("S3: replaced credentials work at once: %s", async (source) => {
+  const path = join(folder, source);
+  const write = (id: string): void => {
+    const profile = `[default]\naws_access_key_id = ${id}\naws_secret_access_key = secret\n`;
+    writeFileSync(path, source === "profile" ? profile : id);
+  };
+  let valid = "first";
+  write(valid);
+  const { port, requests } = await serve(false, ({ headers }) =>
+    headers.authorization?.includes(`=${valid}/`) ? [200, ""] : [403, "InvalidAccessKeyId"],
+  );
+  // The SDK reads the variables of the process.
+  const ofSdk = { AWS_SHARED_CREDENTIALS_FILE: path, AWS_EC2_METADATA_DISABLED: "true" };
+  for (const [name, value] of Object.entries({ ...ofSdk, AWS_PROFILE: "default" }))
+    vi.stubEnv(name, value);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const file = source === "profile" ? {} : { AWS_ACCESS_KEY_ID_FILE: path };
+  const store = open(`http://127.0.0.1:${port}`, { AWS_ACCESS_KEY_ID: undefined, ...file });
+  await store.create("a", Buffer.of(1));
+  valid = "second";
+  await expect(store.create("b", Buffer.of(1))).rejects.toThrow("DESTINATION_REFUSED");
+  expect(requests).toHaveLength(2);
+  write(valid);
+  expect(await store.create("b", Buffer.of(1))).toBe("created");
+});
+
+test.for([
+  ["SeaweedFS 30GB 4.18", ["p/2"]],
+  ["MinIO", []],
+] as const)("S3: delete markers hide no object on %s", async ([name, expected]) => {
+  const version = (key: string, isLatest: boolean) =>
+    `<Version><Key>db/${key}</Key><IsLatest>${isLatest}</IsLatest></Version>`;
+  const page = (rows: string, isLast: boolean): Answer => [
+    200,
+    `<Result>${rows}<IsTruncated>${!isLast}</IsTruncated></Result>`,
+  ];
+  const answer = ({ url = "" }: IncomingMessage): Answer => {
+    if (!url.includes("versions")) return page("", true);
+    if (url.includes("key-marker")) return page(version("p/2", true), true);
+    return page(`${version("p/1", false)}<NextKeyMarker>db/p/1</NextKeyMarker>`, false);
+  };
+  const store = open(`http://127.0.0.1:${(await serve(false, answer, name)).port}`);
+  expect((await store.list("p/", { limit: 1 })).map((one) => one.name)).toEqual(expected);
 });

@@ -3,6 +3,9 @@
  * the name is taken. The SDK's own retries are off: after a lost response, its second attempt would
  * report the caller's own object as existing. Amazon S3 API Reference: PutObject, GetObject,
  * ListObjectsV2, ListObjectVersions, DeleteObject.
+ *
+ * Hazard: callers delete objects, and create databases, because of what a listing says. Compatible
+ * services and proxies deviate from the reference, so `s3-listing.ts` checks each page.
  * @module
  */
 
@@ -27,9 +30,16 @@ import {
   type VersionOptions,
   within,
 } from "./objects.ts";
+import { objectsIn, requireAscending, requireWhole } from "./s3-listing.ts";
 
 const attemptsMax = 8;
 const pageObjectsMax = 1000;
+
+export interface S3Credentials {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  readonly sessionToken?: string;
+}
 
 export interface S3Destination {
   readonly kind: "s3";
@@ -46,13 +56,10 @@ export interface S3Destination {
   readonly encryption: Pick<PutObjectRequest, "ServerSideEncryption" | "SSEKMSKeyId">;
   readonly connection: AgentOptions;
   /**
-   * If null, the SDK uses its default credential sources, such as a profile or the instance role.
+   * Reads the current credentials. If null, the SDK uses its default sources, such as a profile or
+   * the instance role.
    */
-  readonly credentials: {
-    readonly accessKeyId: string;
-    readonly secretAccessKey: string;
-    readonly sessionToken?: string;
-  } | null;
+  readonly credentials: (() => Promise<S3Credentials>) | null;
 }
 
 interface Loaded {
@@ -70,7 +77,8 @@ function agentsOf({ endpoint, connection }: S3Destination) {
   };
 }
 
-async function load(destination: S3Destination): Promise<Loaded> {
+/** @param answered - Called with the header `Server` of each successful response. */
+async function load(destination: S3Destination, answered: (server: string) => void) {
   const { region, endpoint, credentials } = destination;
   const missing = "DESTINATION_DRIVER_MISSING";
   const sdk = await loadSdk("@aws-sdk/client-s3", missing, () => import("@aws-sdk/client-s3"));
@@ -83,7 +91,13 @@ async function load(destination: S3Destination): Promise<Loaded> {
     requestChecksumCalculation: "WHEN_REQUIRED",
     responseChecksumValidation: "WHEN_REQUIRED",
     ...(endpoint === null ? { followRegionRedirects: true } : { endpoint }),
-    ...(credentials === null ? {} : { credentials: { ...credentials } }),
+    // Without `ignoreCache`, the SDK reads the profile's files only once in each process.
+    ...(credentials === null ? { ignoreCache: true } : { credentials }),
+  });
+  client.middlewareStack.add((next) => async (request) => {
+    const result = await next(request);
+    answered(Object(result.response).headers?.server ?? "");
+    return result;
   });
   return { sdk, client };
 }
@@ -95,6 +109,8 @@ export class S3Objects implements ObjectStore {
   readonly url: string;
   readonly #at: S3Destination;
   #loaded: Promise<Loaded> | null = null;
+  /** True once a response has named this service. */
+  #isSeaweedFs = false;
 
   constructor(destination: S3Destination) {
     this.url = destination.url;
@@ -115,9 +131,11 @@ export class S3Objects implements ObjectStore {
           return "created";
         } catch (error) {
           if (statusOf(error) === 412) return "exists";
-          if (statusOf(error) === 501)
-            throw new StrongroomError("DESTINATION_UNSUITABLE", this.url);
-          throw error;
+          // A proxy may send the status 501 too, but not this code.
+          if (nameOf(error) !== "NotImplemented") throw error;
+          const headers = ["If-None-Match", ...Object.keys(this.#at.encryption)].join(" or ");
+          const detail = `${this.url} does not implement ${headers}`;
+          throw new StrongroomError("DESTINATION_UNSUITABLE", detail);
         }
       },
     );
@@ -129,7 +147,8 @@ export class S3Objects implements ObjectStore {
     const answer = await this.#repeatable(what, options, ({ sdk, client }, abortSignal) =>
       client.send(new sdk.GetObjectCommand(request), { abortSignal }).catch((error: unknown) => {
         if (nameOf(error) === "NoSuchKey") return null;
-        throw error;
+        if (nameOf(error) !== "InvalidObjectState") throw error;
+        throw new StrongroomError("BACKUP_OBJECT_ARCHIVED", name, { facts: { object: name } });
       }),
     );
     if (answer === null) return null;
@@ -154,27 +173,42 @@ export class S3Objects implements ObjectStore {
   }
 
   async list(prefix: string, options: ListOptions = {}): Promise<StoredObject[]> {
-    const { after, limit = Number.POSITIVE_INFINITY } = options;
+    const { after = "", limit = Number.POSITIVE_INFINITY } = options;
     const found: StoredObject[] = [];
-    const request = {
-      MaxKeys: Math.min(limit, pageObjectsMax),
-      ...(after ? { StartAfter: this.#at.path + after } : {}),
-    };
-    for await (const page of this.#pages(prefix, request, options)) {
-      // Some tools create an empty object for each folder.
-      for (const one of page.Contents ?? [])
-        if (!one.Key?.endsWith("/")) found.push(this.#stored(one));
+    for await (const entries of this.#currentEntries(prefix, options)) {
+      options.progressed?.();
+      // SeaweedFS may include the name after which it should begin.
+      found.push(...objectsIn(entries, this.#at.path, prefix).filter(({ name }) => name > after));
       if (found.length >= limit) break;
     }
+    requireAscending(found, this.url);
     return found.slice(0, limit);
   }
 
+  /**
+   * SeaweedFS 4.18 counts delete markers towards the size of a page, and then reports the page as
+   * the last one, so pruned objects would hide the others. Its listing of versions is complete.
+   */
+  async *#currentEntries(prefix: string, options: ListOptions) {
+    const MaxKeys = Math.min(options.limit ?? pageObjectsMax, pageObjectsMax);
+    const from = options.after ? this.#at.path + options.after : undefined;
+    if (!this.#isSeaweedFs)
+      for await (const page of this.#pages(prefix, { MaxKeys, StartAfter: from }, options)) {
+        if (this.#isSeaweedFs) break;
+        yield page.Contents;
+      }
+    if (!this.#isSeaweedFs) return;
+    for await (const page of this.#versionPages(prefix, { MaxKeys, KeyMarker: from }, options))
+      yield page.Versions?.filter(({ IsLatest }) => IsLatest);
+  }
+
   async folders(prefix: string, options: CallOptions = {}): Promise<string[]> {
-    const names: string[] = [];
+    const names = new Set<string>();
+    const parent = this.#at.path + prefix;
     for await (const page of this.#pages(prefix, { Delimiter: "/" }, options))
       for (const { Prefix = "" } of page.CommonPrefixes ?? [])
-        names.push(Prefix.slice(this.#at.path.length + prefix.length, -1));
-    return names.sort();
+        if (Prefix.startsWith(parent)) names.add(Prefix.slice(parent.length, -1));
+    return [...names].sort();
   }
 
   async delete(name: string, options?: CallOptions): Promise<void> {
@@ -182,6 +216,8 @@ export class S3Objects implements ObjectStore {
     const what = this.#describe("DeleteObject", name);
     await this.#repeatable(what, options, ({ sdk, client }, abortSignal) =>
       client.send(new sdk.DeleteObjectCommand(request), { abortSignal }).catch((error) => {
+        // Amazon S3 reports success for a missing object, but not every service does.
+        if (nameOf(error) === "NoSuchKey") return;
         // Other errors with status 403 mean that the credentials themselves are invalid.
         if (nameOf(error) !== "AccessDenied" && statusOf(error) !== 405) throw error;
         throw new StrongroomError("DESTINATION_DELETE_DENIED", failureOf(error, what).detail);
@@ -191,24 +227,35 @@ export class S3Objects implements ObjectStore {
 
   async oldVersions(prefix: string, options?: VersionOptions): Promise<StoredObject[]> {
     const found: StoredObject[] = [];
+    for await (const page of this.#versionPages(prefix, null, options)) {
+      const old = page.Versions?.filter(({ IsLatest }) => !IsLatest);
+      found.push(...objectsIn(old, this.#at.path, prefix));
+    }
+    return found;
+  }
+
+  /** @param first - The request for the first page. If null, the service need not have versions. */
+  async *#versionPages(prefix: string, first: object | null, options?: VersionOptions) {
     const what = this.#describe("ListObjectVersions", prefix);
-    for (let markers = {}; ;) {
-      const request = { Bucket: this.#at.bucket, Prefix: this.#at.path + prefix, ...markers };
+    for (let next = first; ;) {
+      const request = { Bucket: this.#at.bucket, Prefix: this.#at.path + prefix, ...next };
       const page = await this.#repeatable(what, options, ({ sdk, client }, abortSignal) =>
         client.send(new sdk.ListObjectVersionsCommand(request), { abortSignal }).catch((error) => {
-          if (statusOf(error) === 501) return null; // The service does not support versioning.
+          if (nameOf(error) === "NotImplemented" && next === null) return null;
           throw error;
         }),
       );
-      for (const one of page?.Versions ?? []) if (!one.IsLatest) found.push(this.#stored(one));
-      if (!page?.IsTruncated) return found;
-      const { NextKeyMarker: KeyMarker, NextVersionIdMarker: VersionIdMarker } = page;
-      const name = this.#stored({ Key: KeyMarker }).name;
+      if (page === null) return;
+      const { IsTruncated = false, NextKeyMarker: KeyMarker, NextVersionIdMarker } = page;
+      requireWhole(IsTruncated, KeyMarker, what);
+      yield page;
+      if (!IsTruncated) return;
+      const name = KeyMarker?.slice(this.#at.path.length) ?? "";
       const [, path, folder] = /^(.*\/(\w+)\/)\w[^/]*$/.exec(name) ?? [];
       // A tilde sorts after every character of a valid name.
-      markers = options?.skipped?.includes(folder)
+      next = options?.skipped?.includes(folder)
         ? { KeyMarker: `${this.#at.path}${path}~` }
-        : { KeyMarker, VersionIdMarker };
+        : { KeyMarker, VersionIdMarker: NextVersionIdMarker };
     }
   }
 
@@ -231,10 +278,6 @@ export class S3Objects implements ObjectStore {
     return `${operation} ${this.url}/${name}`;
   }
 
-  #stored(one: { Key?: string | undefined; Size?: number | undefined }): StoredObject {
-    return { name: (one.Key ?? "").slice(this.#at.path.length), bytes: one.Size ?? 0 };
-  }
-
   async *#pages(prefix: string, more: object, options: CallOptions) {
     const what = this.#describe("ListObjectsV2", prefix);
     for (let next = {}; ;) {
@@ -242,8 +285,9 @@ export class S3Objects implements ObjectStore {
       const page = await this.#repeatable(what, options, ({ sdk, client }, abortSignal) =>
         client.send(new sdk.ListObjectsV2Command(request), { abortSignal }),
       );
+      requireWhole(page.IsTruncated, page.NextContinuationToken, what);
       yield page;
-      if (!page.IsTruncated || page.NextContinuationToken === undefined) return;
+      if (!page.IsTruncated) return;
       next = { ContinuationToken: page.NextContinuationToken };
     }
   }
@@ -273,15 +317,36 @@ export class S3Objects implements ObjectStore {
     work: (loaded: Loaded, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
     return within({ ...options, url: what, ms }, async (signal) => {
-      this.#loaded ??= load(this.#at);
+      this.#loaded ??= load(this.#at, (server) => {
+        this.#isSeaweedFs ||= server.startsWith("SeaweedFS");
+      });
       try {
         const { credentials, connection } = this.#at;
         if (credentials === null) await probeWebIdentity(connection.environment, systemVolumes);
-        return await work(await this.#loaded, signal);
+        const loaded = await this.#loaded;
+        return await withCurrentCredentials(loaded.client, () => work(loaded, signal));
       } catch (error) {
         throw failureOf(error, what);
       }
     });
+  }
+}
+
+/**
+ * Reads the credentials again after each refusal, because their file may have been replaced. A
+ * refused request has had no effect, so it is repeated if they have changed.
+ */
+async function withCurrentCredentials<T>({ config }: S3Client, send: () => Promise<T>): Promise<T> {
+  const used = await config.credentials();
+  try {
+    return await send();
+  } catch (error) {
+    // An expired or malformed token has the status 400.
+    if (![400, 401, 403].includes(statusOf(error))) throw error;
+    const current = await config.credentials({ forceRefresh: true });
+    const fields = ["accessKeyId", "secretAccessKey", "sessionToken"] as const;
+    if (fields.every((field) => current[field] === used[field])) throw error;
+    return send();
   }
 }
 

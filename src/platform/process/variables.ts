@@ -18,7 +18,7 @@ export type Environment = Record<string, string | undefined>;
  */
 const taken = new WeakMap<Environment, Map<string, string>>();
 
-const secretBytesMax = 64 * 1024;
+export const secretBytesMax = 64 * 1024;
 
 /** Errors omit the path, because the variable may hold the secret itself by mistake. */
 function readSecret(variable: string, path: string, files: BlockingFiles): Buffer {

@@ -35,6 +35,10 @@ export class MemoryObjects implements ObjectStore {
   readonly objects: Map<string, Buffer>;
   /** Null: deleted objects are gone. An array collects them, like a bucket with versions. */
   versions: StoredObject[] | null = null;
+  /** The storage classes of the objects that a lifecycle rule has archived. */
+  readonly archives = new Map<string, string>();
+  /** Changes each listing, as a service that deviates from S3 would. */
+  distort: (listed: StoredObject[], prefix: string, after: string) => StoredObject[] = (all) => all;
   room: Space | null = null;
   /**
    * Runs before each call. A promise delays the call, which has its effect even if the caller has
@@ -61,23 +65,31 @@ export class MemoryObjects implements ObjectStore {
   get(name: string, options?: CallOptions): Promise<Buffer | null> {
     return this.#call("get", name, options, () => {
       const bytes = this.objects.get(name);
-      return bytes === undefined ? null : Buffer.from(bytes);
+      if (bytes === undefined) return null;
+      if (!this.archives.has(name)) return Buffer.from(bytes);
+      throw new StrongroomError("BACKUP_OBJECT_ARCHIVED", name, { facts: { object: name } });
     });
   }
 
   list(prefix: string, options: ListOptions = {}): Promise<StoredObject[]> {
-    return this.#call("list", prefix, options, () =>
-      [...this.objects]
-        .filter(([name]) => name.startsWith(prefix) && name > (options.after ?? ""))
-        .map(([name, { length }]) => ({ name, bytes: length }))
-        .sort((a, b) => (a.name < b.name ? -1 : 1))
-        .slice(0, options.limit),
-    );
+    const { after = "", limit } = options;
+    return this.#call("list", prefix, options, () => {
+      const listed = [...this.objects]
+        .filter(([name]) => name.startsWith(prefix) && name > after)
+        .map(([name, { length: bytes }]): StoredObject => {
+          const archive = this.archives.get(name);
+          return archive === undefined ? { name, bytes } : { name, bytes, archive };
+        })
+        .sort((a, b) => (a.name < b.name ? -1 : 1));
+      return this.distort(listed, prefix, after).slice(0, limit);
+    });
   }
 
   folders(prefix: string, options?: CallOptions): Promise<string[]> {
     return this.#call("folders", prefix, options, () => {
-      const below = [...this.objects.keys()].filter((name) => name.startsWith(prefix));
+      // MinIO and SeaweedFS list a folder for as long as it has old versions.
+      const names = [...this.objects.keys(), ...(this.versions ?? []).map(({ name }) => name)];
+      const below = names.filter((name) => name.startsWith(prefix));
       const paths = below.map((name) => name.slice(prefix.length).split("/"));
       return [...new Set(paths.filter((path) => path.length > 1).map(([first]) => first))].sort();
     });
