@@ -6,12 +6,12 @@
  * @module
  */
 import { equalBytes } from "../../base/bytes.ts";
-import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { StrongroomError } from "../../base/errors.ts";
 import type { TimelineName } from "../../formats/backup/names.ts";
 import { readListed } from "../../key-management/erasure/backups.ts";
 import { describeTimeline } from "./authorship.ts";
 import { authorOfHead, type Overview, overviewOf, renderMs } from "./overview.ts";
-import { isCorruption, timelineNamed, timelinesAt } from "./source.ts";
+import { isCorruption, lacksKek, timelineNamed, timelinesAt } from "./source.ts";
 import type { Timelines } from "./timeline.ts";
 
 /** The operator's decisions, as timeline ids. Each one covers all erasures in that timeline. */
@@ -37,7 +37,7 @@ async function readOther(timelines: Timelines, name: TimelineName) {
     const overview = await overviewOf(timelines.of(name));
     return overview?.headCorruption ?? overview?.baseCorruption ?? overview;
   } catch (error) {
-    if (!isCorruption(error) && !isStrongroomError(error, "KEK_WRONG")) throw error;
+    if (!isCorruption(error) && !lacksKek(error)) throw error;
     return error;
   }
 }
@@ -89,8 +89,7 @@ async function ancestorsOf(timelines: Timelines, own: Overview): Promise<string[
  */
 function passUnreadable(own: Overview, id: string, cause: StrongroomError, isAncestor: boolean) {
   const detail = `timeline ${id} cannot be checked: ${cause.message}`;
-  if (cause.code !== "KEK_WRONG")
-    throw new StrongroomError("RESTORE_FOREIGN_ERASURE", detail, { cause });
+  if (!lacksKek(cause)) throw new StrongroomError("RESTORE_FOREIGN_ERASURE", detail, { cause });
   if (!isAncestor) throw new StrongroomError("RESTORE_TIMELINE_NEEDS_KEK", detail, { cause });
   own.reader.source.warn(
     `no given KEK opens timeline ${id}, from which this one descends; if that database has ` +

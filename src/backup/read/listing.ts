@@ -11,9 +11,12 @@ import {
   timelinePrefix,
 } from "../../formats/backup/names.ts";
 import type { ObjectStore } from "../../platform/objects/objects.ts";
+import { forAll } from "../for-all.ts";
 
 /** The head is the first name, unless other files sort before it. */
 const headListingMax = 16;
+/** One request. Some services end a shorter listing among the markers of deleted objects. */
+const pageNames = 1000;
 
 export interface Lister {
   readonly objects: ObjectStore;
@@ -30,11 +33,37 @@ export async function groupsAt({ objects, signal }: Lister): Promise<number[]> {
   return groups.sort((one, other) => one - other);
 }
 
-/** A group's timelines that have at least one object. */
-export async function timelinesOf({ objects, signal }: Lister, group: number) {
+async function timelinesWith(
+  lister: Lister,
+  group: number,
+  kinds: readonly ("keys" | undefined)[],
+) {
+  const { objects, signal } = lister;
   const names = await objects.folders(groupPrefix(group), { signal });
-  const timelines = names.filter((name) => /^[0-9a-f]{32}$/.test(name));
-  return timelines.map((timeline): TimelineName => ({ group, timeline }));
+  const ids = names.filter((name) => /^[0-9a-f]{32}$/.test(name));
+  const timelines = ids.map((timeline): TimelineName => ({ group, timeline }));
+  const present = new Set<TimelineName>();
+  await forAll(timelines, async (name) => {
+    for (const kind of kinds) {
+      const listed = await objects.list(timelinePrefix(name, kind), { signal, limit: pageNames });
+      if (listed.length > 0) return void present.add(name);
+    }
+  });
+  return timelines.filter((name) => present.has(name));
+}
+
+/**
+ * A group's timelines that have at least one object. The folder of a deleted timeline can stay in
+ * a bucket's listing for as long as its old versions do.
+ */
+export function timelinesOf(lister: Lister, group: number): Promise<TimelineName[]> {
+  // The keys are few, whereas a directory is read as a whole to find its first name.
+  return timelinesWith(lister, group, ["keys", undefined]);
+}
+
+/** Omits the timelines that nobody can read, and so never lists the records of a deleted one. */
+export function timelinesWithKeys(lister: Lister, group: number): Promise<TimelineName[]> {
+  return timelinesWith(lister, group, ["keys"]);
 }
 
 /**

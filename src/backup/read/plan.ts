@@ -26,7 +26,7 @@ import {
   membersAmong,
 } from "./members.ts";
 import { type Overview, overviewOf, renderMs, type Target } from "./overview.ts";
-import { isCorruption, timelineNamed, timelinesAt } from "./source.ts";
+import { isCorruption, lacksKek, timelineNamed, timelinesAt } from "./source.ts";
 import { type Survey, survey } from "./survey.ts";
 import type { Timelines } from "./timeline.ts";
 
@@ -105,7 +105,9 @@ async function addPartners(timelines: Timelines, all: TimelineName[], named: rea
       if (overview !== null) overviews.push(overview);
     } catch (error) {
       const isOfGroup =
-        isStrongroomError(error, "BACKUP_TIMELINE_NEEDED", "KEK_WRONG") || isCorruption(error);
+        isStrongroomError(error, "BACKUP_TIMELINE_NEEDED") ||
+        lacksKek(error) ||
+        isCorruption(error);
       if (named.length === 0 || !isOfGroup) throw error;
       undecided.set(names[0].group, error as Error);
     }

@@ -127,7 +127,20 @@ export async function fetchObject(source: BackupSource, name: string): Promise<B
 
 /** True for an error that concerns a single object. Other objects may still be intact. */
 export function isCorruption(error: unknown): error is StrongroomError {
-  return isStrongroomError(error, "BACKUP_OBJECT_DAMAGED", "BACKUP_OBJECT_MISSING");
+  return isStrongroomError(
+    error,
+    "BACKUP_OBJECT_DAMAGED",
+    "BACKUP_OBJECT_MISSING",
+    "BACKUP_OBJECT_ARCHIVED",
+  );
+}
+
+/**
+ * True if none of the given KEKs opens a timeline. Nothing rewraps an old timeline when a version
+ * of a KEK is retired, so this must not keep a command from its work on other timelines.
+ */
+export function lacksKek(error: unknown): error is StrongroomError {
+  return isStrongroomError(error, "KEK_WRONG", "KEK_DISABLED");
 }
 
 /** The result of `work`, or its error if that concerns a single object. */

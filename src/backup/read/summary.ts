@@ -2,13 +2,13 @@
  * Describes the timelines at a destination, for the command line and the library.
  * @module
  */
-import { isStrongroomError, type StrongroomError } from "../../base/errors.ts";
+import type { StrongroomError } from "../../base/errors.ts";
 import type { Gap, Point } from "../../formats/backup/content.ts";
 import type { TimelineName } from "../../formats/backup/names.ts";
 import { type Activity, activityOf } from "./authorship.ts";
 import { bytesOfBase } from "./base-files.ts";
 import { authorOfHead, type Overview, overviewOf, renderMs } from "./overview.ts";
-import { isCorruption, timelinesAt } from "./source.ts";
+import { isCorruption, lacksKek, timelinesAt } from "./source.ts";
 import type { Timelines } from "./timeline.ts";
 
 const pointOf = ({ index, timeMs }: Point) => ({ index, time: renderMs(timeMs) });
@@ -61,7 +61,7 @@ export async function listTimelines(all: Timelines, nowMs: number) {
       const overview = await overviewOf(all.of(name));
       timelines.push({ ...name, ...(overview ? await summaryOf(overview, nowMs) : unread) });
     } catch (error) {
-      if (!isCorruption(error) && !isStrongroomError(error, "KEK_WRONG")) throw error;
+      if (!isCorruption(error) && !lacksKek(error)) throw error;
       errors.push(error);
       timelines.push({ ...name, ...unread, problem: error.message });
     }

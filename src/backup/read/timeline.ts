@@ -37,6 +37,7 @@ import {
   type BackupSource,
   fetchObject,
   inOrder,
+  lacksKek,
   listing,
   numbers,
   withRetries,
@@ -63,6 +64,14 @@ interface WriterEpochKey {
 
 export const corrupted = (name: string, why: string): StrongroomError =>
   objectError("BACKUP_OBJECT_DAMAGED", name, `${name}: ${why}`);
+
+/** Names the key object in an error that concerns only this one. */
+function keyError(name: string, cause: StrongroomError): StrongroomError {
+  if (cause.code === "KEK_WRONG") return corrupted(name, "its KEK cannot unwrap it");
+  if (cause.code !== "KEK_DISABLED") return cause;
+  const options = { cause, facts: { object: name } };
+  return new StrongroomError(cause.code, `${name}: ${cause.detail}`, options);
+}
 
 export class TimelineReader {
   readonly source: BackupSource;
@@ -130,9 +139,7 @@ export class TimelineReader {
       return { name, object, key, error: null };
     } catch (cause) {
       if (!isStrongroomError(cause) || !/^(KEK|BACKUP_OBJECT)_/.test(cause.code)) throw cause;
-      const error =
-        cause.code === "KEK_WRONG" ? corrupted(name, "its KEK cannot unwrap it") : cause;
-      return { name, object, key: null, error };
+      return { name, object, key: null, error: keyError(name, cause) };
     }
   }
 
@@ -158,8 +165,11 @@ export class TimelineReader {
     keys: readonly WriterEpochKey[],
   ): StrongroomError {
     if (keys.some(({ key }) => key !== null)) return corrupted(name, "it is not authentic");
-    const failed = keys.find(({ error }) => error !== null)?.error ?? null;
-    if (failed !== null) return failed;
+    const errors = keys.flatMap(({ error }) => error ?? []);
+    // A KEK that is merely down may still open the record, whatever the others say.
+    const failed = errors.find((error) => !lacksKek(error));
+    if (failed !== undefined) return failed;
+    if (errors.length > 0) return errors[0];
     const prefix = writerEpochPrefix(this.name, "keys", writerEpoch);
     if (keys.length === 0)
       return objectError("BACKUP_OBJECT_MISSING", `${prefix}*`, `${prefix}*, the key of ${name}`);

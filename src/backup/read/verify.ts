@@ -7,20 +7,30 @@
  */
 
 import { detachBuffer, equalBytes } from "../../base/bytes.ts";
-import { type ErrorCode, isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { type ErrorCode, StrongroomError } from "../../base/errors.ts";
 import type { Base, Entries } from "../../formats/backup/content.ts";
 import {
   objectName,
   parseObjectName,
   recordName,
+  type TimelineName,
   timelinePrefix,
   writerEpochPrefix,
 } from "../../formats/backup/names.ts";
 import { type Part, sealedPartBytes } from "../../formats/backup/part.ts";
 import { objectError } from "../../formats/backup/place.ts";
 import { logDigestOf } from "../../formats/codec/log-entry.ts";
+import type { StoredObject } from "../../platform/objects/objects.ts";
 import { type Overview, overviewOf } from "./overview.ts";
-import { inOrder, isCorruption, numbers, orCorruption, pagesBelow, timelinesAt } from "./source.ts";
+import {
+  inOrder,
+  isCorruption,
+  lacksKek,
+  numbers,
+  orCorruption,
+  pagesBelow,
+  timelinesAt,
+} from "./source.ts";
 import {
   corrupted,
   type OpenedRecord,
@@ -35,9 +45,11 @@ export interface Problem {
   readonly detail: string;
 }
 
-export interface Verified {
+export interface Verified extends TimelineName {
   /** Null if no record can be read. */
   readonly overview: Overview | null;
+  /** True if that is because none of the given KEKs opens the timeline. */
+  readonly isClosed: boolean;
   readonly records: number;
   readonly parts: number;
   /** The total plaintext size of the parts. */
@@ -48,6 +60,25 @@ export interface Verified {
    * crash, and until it prunes them. Someone else may also have added them.
    */
   readonly unused: readonly string[];
+}
+
+/** @returns the reason why a restore could not read a part that is listed like this, or null. */
+export function partProblem(
+  name: string,
+  part: Part,
+  listed: StoredObject | undefined,
+): StrongroomError | null {
+  if (listed === undefined) return objectError("BACKUP_OBJECT_MISSING", name);
+  if (listed.archive !== undefined) return archivedError(listed);
+  const bytes = sealedPartBytes(part.bytes);
+  return listed.bytes === bytes
+    ? null
+    : corrupted(name, `it has ${listed.bytes} bytes, not ${bytes}`);
+}
+
+export function archivedError({ name, archive }: StoredObject): StrongroomError {
+  const detail = `${name} is in ${archive}`;
+  return new StrongroomError("BACKUP_OBJECT_ARCHIVED", detail, { facts: { object: name } });
 }
 
 function* concatenated<T>(...parts: Iterable<T>[]): Generator<T> {
@@ -63,7 +94,7 @@ class Verification {
   private readonly reader: TimelineReader;
   private readonly isFull: boolean;
   /** The objects of the timeline, except for the records from `first` on. */
-  private readonly sizes = new Map<string, number>();
+  private readonly listed = new Map<string, StoredObject>();
   /** The writer epochs of the records that were checked, and the number of the first record. */
   private readonly writerEpochs = new Set<number>();
   private first = 1;
@@ -79,7 +110,7 @@ class Verification {
    * Records the first error for each object. @throws errors that do not concern a single object.
    */
   report(error: unknown): void {
-    if (!isCorruption(error) && !isStrongroomError(error, "KEK_WRONG")) throw error;
+    if (!isCorruption(error) && !lacksKek(error)) throw error;
     const { code, detail, facts } = error;
     const { object = "" } = facts;
     if (!this.problems.has(object)) this.problems.set(object, { object, code, detail });
@@ -111,14 +142,14 @@ class Verification {
   private async listObjects(): Promise<void> {
     const { source, name: timeline } = this.reader;
     for await (const page of pagesBelow(source, timelinePrefix(timeline)))
-      for (const { name, bytes } of page) {
-        const parsed = parseObjectName(name);
-        if (parsed?.kind !== "log" || parsed.number < this.first) this.sizes.set(name, bytes);
+      for (const one of page) {
+        const parsed = parseObjectName(one.name);
+        if (parsed?.kind !== "log" || parsed.number < this.first) this.listed.set(one.name, one);
       }
   }
 
   get unused(): string[] {
-    return [...this.sizes.keys()].filter((name) => {
+    return [...this.listed.keys()].filter((name) => {
       const parsed = parseObjectName(name);
       if (this.problems.has(name)) return false;
       return parsed?.kind === "keys"
@@ -195,11 +226,9 @@ class Verification {
       if (this.parts.has(name)) continue;
       this.parts.add(name);
       this.bytes += part.bytes;
-      const size = this.sizes.get(name);
-      if (size === undefined) this.report(objectError("BACKUP_OBJECT_MISSING", name));
-      else if (size !== sealedPartBytes(part.bytes))
-        this.report(corrupted(name, `it has ${size} bytes, not ${sealedPartBytes(part.bytes)}`));
-      else fresh.push(part);
+      const problem = partProblem(name, part, this.listed.get(name));
+      if (problem === null) fresh.push(part);
+      else this.report(problem);
     }
     if (open) await this.openAll(kind, fresh);
   }
@@ -216,7 +245,13 @@ class Verification {
 export async function verifyTimeline(reader: TimelineReader, isFull: boolean): Promise<Verified> {
   for (;;) {
     const check = new Verification(reader, isFull);
-    const read = async () => (await overviewOf(reader).catch((e) => check.report(e))) ?? null;
+    let isClosed = false;
+    const failed = (error: unknown): null => {
+      check.report(error);
+      isClosed = lacksKek(error);
+      return null;
+    };
+    const read = () => overviewOf(reader).catch(failed);
     const last = await reader.headNumber();
     const overview = await read();
     if (overview !== null) await check.run(overview, last);
@@ -224,7 +259,18 @@ export async function verifyTimeline(reader: TimelineReader, isFull: boolean): P
     const oldestOf = (one: Overview | null) => one?.base?.bases[0].record ?? 0;
     if (check.problems.size > 0 && oldestOf(await read()) > oldestOf(overview)) continue;
     const { records, bytes, parts, unused } = check;
+    const { group, timeline } = reader.name;
     const problems = [...check.problems.values()];
-    return { overview, records, bytes, parts: parts.size, problems, unused };
+    return {
+      group,
+      timeline,
+      overview,
+      isClosed,
+      records,
+      bytes,
+      parts: parts.size,
+      problems,
+      unused,
+    };
   }
 }

@@ -10,9 +10,9 @@ import type { TimelineName } from "../../formats/backup/names.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 import { activityOf, describeTimeline, idleMsMax } from "../read/authorship.ts";
+import { isCorruption, lacksKek } from "../read/source.ts";
 import { readOrigin } from "../timeline-row.ts";
 import {
-  isUnreadable,
   orUnreadable,
   type Reader,
   type ReadRecord,
@@ -102,7 +102,7 @@ export async function describeOther(reader: Reader, name: TimelineName, nowMs: n
     const text = describeTimeline(head.content, await readAuthor(reader, head));
     return { text, isLive: activityOf(head.content, nowMs) === "live" };
   } catch (error) {
-    if (!isUnreadable(error)) throw error;
+    if (!isCorruption(error) && !lacksKek(error)) throw error;
     return { text: "this node cannot read it", isLive: false };
   }
 }

@@ -7,11 +7,17 @@
  * delete the good ones. Each segment is therefore verified as it is uploaded.
  * @module
  */
-import { StrongroomError } from "../../base/errors.ts";
+import type { StrongroomError } from "../../base/errors.ts";
 import type { Base, BasePlace, BaseSegment } from "../../formats/backup/content.ts";
-import { objectName, type TimelineName, timelinePrefix } from "../../formats/backup/names.ts";
-import { type Part, sealedPartBytes } from "../../formats/backup/part.ts";
+import {
+  objectName,
+  type TimelineName,
+  timelinePrefix,
+  writerEpochPrefix,
+} from "../../formats/backup/names.ts";
+import type { Part } from "../../formats/backup/part.ts";
 import type { ManifestSegment } from "../../storage/store/segments/format/manifest.ts";
+import { archivedError, partProblem } from "../read/verify.ts";
 import type { Chain } from "./chain.ts";
 import { Scope } from "./context.ts";
 import type { KeyCoverage } from "./key-coverage.ts";
@@ -24,6 +30,8 @@ import { segmentName } from "./timeline.ts";
 const partBytes = 4 << 20;
 /** While the entries lag, each part waits up to this long to leave them the bandwidth. */
 const yieldMsMax = 1000;
+/** A lifecycle rule archives the oldest objects first, but by default skips the small ones. */
+const oldestEntryParts = 16;
 
 interface BasePlan {
   /** If false, the current writer epoch may continue while a KEK does not respond. */
@@ -122,24 +130,36 @@ export class BaseAttempt {
     return chain.writerEpoch.number;
   }
 
-  /** A bucket's lifecycle rule may have deleted old parts that a new base backup would refer to. */
+  /** A lifecycle rule may have deleted or archived parts that a new base backup would refer to. */
   private async forgetMissing(): Promise<void> {
     const { objects, replica } = this.scope.context;
     const { place, segments } = this.chain.timeline;
     if (segments.size === 0) return;
     const listed = await objects.list(timelinePrefix(place, "data"), { signal: this.scope.signal });
-    const sizes = new Map(listed.map(({ name, bytes }) => [name, bytes]));
-    const nameOf = (part: Part): string => objectName(place, "data", part);
-    const isMissing = (part: Part) => sizes.get(nameOf(part)) !== sealedPartBytes(part.bytes);
-    let missing: Part | undefined;
+    const byName = new Map(listed.map((one) => [one.name, one]));
+    const problemOf = (part: Part) => {
+      const name = objectName(place, "data", part);
+      return partProblem(name, part, byName.get(name)) ?? [];
+    };
+    let error: StrongroomError | undefined;
     for (const [name, { parts }] of segments) {
-      const part = parts.find(isMissing);
-      if (part !== undefined) segments.delete(name);
-      missing ??= part;
+      const [problem] = parts.flatMap(problemOf);
+      if (problem !== undefined) segments.delete(name);
+      error ??= problem;
     }
-    if (missing === undefined) return;
-    const error = new StrongroomError("BACKUP_OBJECT_MISSING", nameOf(missing));
-    replica.node.alarm("backup-damaged", error, error.explain());
+    error ??= await this.archivedEntries();
+    if (error !== undefined) replica.node.alarm("backup-damaged", error, error.explain());
+  }
+
+  /** A busy store replaces its segments before a rule archives them, unlike its log entries. */
+  private async archivedEntries(): Promise<StrongroomError | undefined> {
+    const { context, signal } = this.scope;
+    const { place, bases } = this.chain.timeline;
+    const after = writerEpochPrefix(place, "entries", bases[0]?.writerEpoch ?? 1);
+    const options = { signal, after, limit: oldestEntryParts };
+    const listed = await context.objects.list(timelinePrefix(place, "entries"), options);
+    const archived = listed.find(({ archive }) => archive !== undefined);
+    return archived && archivedError(archived);
   }
 
   /** Spares the destination the parts of a segment that is known to fail. */

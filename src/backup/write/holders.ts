@@ -11,8 +11,9 @@ import { isStrongroomError } from "../../base/errors.ts";
 import { groupPrefix, parseObjectName, type TimelineName } from "../../formats/backup/names.ts";
 import type { Leftovers } from "../../replica/api/backup-api.ts";
 import type { ProofCount } from "../../replica/api/key-api.ts";
-import { groupsAt, timelinesOf } from "../read/listing.ts";
-import { forAll, keysOf, type Reader, withWriterEpoch } from "./writer-epochs.ts";
+import { forAll } from "../for-all.ts";
+import { groupsAt, timelinesWithKeys } from "../read/listing.ts";
+import { keysOf, type Reader, withWriterEpoch } from "./writer-epochs.ts";
 
 const namesMax = 100;
 /** Without a key object, old versions of these cannot be decrypted. A year has tens of millions. */
@@ -66,7 +67,7 @@ export async function leftoversOf(reader: Reader, query: Query): Promise<Leftove
   const writerEpochs: Leftovers["writerEpochs"][number][] = [];
   const versions: string[] = [];
   const freeFrom = new Map<string, number>();
-  for (const place of await timelinesOf(reader, query.group)) {
+  for (const place of await timelinesWithKeys(reader, query.group)) {
     const { timeline } = place;
     const found = await examine(reader, place, query);
     const after = query.after?.timeline === timeline ? query.after.writerEpoch : Infinity;
@@ -97,7 +98,7 @@ export async function leftoversOfFormer(
   const versions: string[] = [];
   for (const group of new Set([...(await groupsAt(reader)), ...groups.keys()])) {
     if (groups.get(group) === true) continue;
-    for (const place of await timelinesOf(reader, group))
+    for (const place of await timelinesWithKeys(reader, group))
       for (const writerEpoch of (await keysOf(reader, place)).keys())
         writerEpochs.push({ ...place, writerEpoch });
     for (const { name } of await objects.oldVersions(groupPrefix(group), { signal, skipped }))

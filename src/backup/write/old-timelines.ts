@@ -8,7 +8,14 @@ import type { Random } from "../../base/ports.ts";
 import { parseObjectName, timelinePrefix } from "../../formats/backup/names.ts";
 import { activityOf, describeTimeline, idleMsMax } from "../read/authorship.ts";
 import { authorOfHead, overviewOf } from "../read/overview.ts";
-import { ask, type BackupSource, inOrder, orCorruption, pagesBelow } from "../read/source.ts";
+import {
+  ask,
+  type BackupSource,
+  inOrder,
+  isCorruption,
+  lacksKek,
+  pagesBelow,
+} from "../read/source.ts";
 import type { TimelineReader } from "../read/timeline.ts";
 import { changeWrappedKeys } from "./wrapped-keys.ts";
 import { keysOf, unwrapWith } from "./writer-epochs.ts";
@@ -41,12 +48,21 @@ async function deleteAll(source: BackupSource, names: readonly string[], step: s
 async function requireKek({ source, name }: TimelineReader): Promise<void> {
   const keys = [...(await ask(source, () => keysOf(source, name))).values()].flat();
   if (keys.length === 0) return;
+  let cause: StrongroomError | null = null;
   for (const key of keys)
-    for (const kek of source.keks) if ((await unwrapWith(kek, key))?.fill(0)) return;
-  throw new StrongroomError(
-    "KEK_WRONG",
-    `none of the given KEKs can open timeline ${name.timeline}`,
-  );
+    for (const kek of source.keks)
+      try {
+        if ((await unwrapWith(kek, key))?.fill(0)) return;
+      } catch (error) {
+        if (!lacksKek(error)) throw error;
+        cause = error;
+      }
+  const detail = `none of the given KEKs can open timeline ${name.timeline}`;
+  if (cause === null) throw new StrongroomError("KEK_WRONG", detail);
+  const todo =
+    "enable the KEK or its old version for the deletion, or remove " +
+    `${timelinePrefix(name)} with the destination's own tools`;
+  throw new StrongroomError(cause.code, `${detail}: ${cause.detail}`, { cause, todo });
 }
 
 /**
@@ -55,9 +71,11 @@ async function requireKek({ source, name }: TimelineReader): Promise<void> {
  */
 export async function describeOwn(reader: TimelineReader, nowMs: number) {
   await requireKek(reader);
-  const overview = await orCorruption(overviewOf(reader));
-  if (overview === null || overview instanceof StrongroomError)
-    return { text: "it has no readable records", isLive: false };
+  const overview = await overviewOf(reader).catch((error: unknown) => {
+    if (!isCorruption(error) && !lacksKek(error)) throw error;
+    return null;
+  });
+  if (overview === null) return { text: "it has no readable records", isLive: false };
   const { content } = overview.head;
   const text = describeTimeline(content, await authorOfHead(overview));
   return { text, isLive: activityOf(content, nowMs) === "live" };
@@ -77,7 +95,9 @@ export async function deleteTimeline(reader: TimelineReader) {
   const steps = { "deleting the keys": timelinePrefix(name, "keys"), "deleting the data": prefix };
   for (const [step, below] of Object.entries(steps))
     for await (const page of pagesBelow(source, below)) {
-      const names = page.map((one) => one.name).filter((one) => parseObjectName(one) !== null);
+      const isOwn = (one: string): boolean =>
+        one.startsWith(below) && parseObjectName(one) !== null;
+      const names = page.map((one) => one.name).filter(isOwn);
       await deleteAll(source, names, step);
       deleted += names.length;
     }

@@ -10,6 +10,7 @@ import type { ObjectStore } from "../../platform/objects/objects.ts";
 import { readGroupList } from "../../state/keyspace/slots/group-list.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 import { requireAllGroups } from "../read/plan.ts";
+import { lacksKek } from "../read/source.ts";
 import { Timelines } from "../read/timeline.ts";
 import { groupOf } from "./start.ts";
 import type { Timeline } from "./timeline.ts";
@@ -46,7 +47,7 @@ export function addPlanCheck(
       await using all = new Timelines({ ...ports, retryMs: 0, progress() {}, warn() {} });
       await requireAllGroups(all, place.timeline, rows).catch((error) => {
         // Another group may have KEKs that this node lacks.
-        if (isStrongroomError(error, "KEK_WRONG")) return;
+        if (lacksKek(error)) return;
         if (!isStrongroomError(error) || !error.code.startsWith("BACKUP_")) throw error;
         throw new StrongroomError("BACKUP_NOT_RESTORABLE", error.detail, { cause: error });
       });

@@ -2,6 +2,9 @@
  * Deletes the objects that are not needed by the oldest retained base backup or anything after it.
  * It does not touch other timelines, and can be retried after a failure. The keys are deleted
  * first, because without them the rest is unreadable and no longer exposes a data key.
+ *
+ * Hazard: a listing may contain more than was asked for. It only supplies names, and each name
+ * must itself show that its object has expired.
  * @module
  */
 import { assert } from "../../base/assert.ts";
@@ -14,7 +17,8 @@ import {
   type TimelineName,
   timelinePrefix,
 } from "../../formats/backup/names.ts";
-import { forAll, type Reader, readRecord } from "./writer-epochs.ts";
+import { forAll } from "../for-all.ts";
+import { type Reader, readRecord } from "./writer-epochs.ts";
 
 const pageNames = 10_000;
 
@@ -49,7 +53,10 @@ export class Pruning {
     await this.deleteWhile(
       timelinePrefix(place, "log"),
       recordName(place, oldest.writerEpoch),
-      (name) => (parseObjectName(name) === null ? "keep" : "delete"),
+      (name) => {
+        const parsed = parseObjectName(name);
+        return parsed?.kind === "log" && parsed.number < oldest.writerEpoch ? "delete" : "keep";
+      },
     );
     await this.deleteEpochObjects("data", await this.partsOfOldest());
   }
@@ -76,8 +83,9 @@ export class Pruning {
   private async deleteWhile(
     prefix: string,
     from: string,
-    classify: (name: string) => "delete" | "keep" | "stop",
+    verdictOf: (name: string) => "delete" | "keep" | "stop",
   ): Promise<void> {
+    const classify = (name: string) => (name.startsWith(prefix) ? verdictOf(name) : "keep");
     const { objects, signal } = this.reader;
     for (let after = from; ;) {
       const page = await objects.list(prefix, { after, limit: pageNames, signal });

@@ -13,13 +13,13 @@ import { withinAnswer } from "../../platform/objects/objects.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 import { describeAuthor } from "../read/authorship.ts";
 import { timelinesOf } from "../read/listing.ts";
+import { isCorruption, lacksKek } from "../read/source.ts";
 import { readLastWrite, readTimelineRow } from "../timeline-row.ts";
 import { outlastsRecovery } from "./author.ts";
 import { answerMsMax, groupOf } from "./start.ts";
 import { hasApplied, headUnderFormerNumber } from "./timeline-match.ts";
 import {
   despiteRateLimit,
-  isUnreadable,
   type Reader,
   readAuthor,
   readableHeads,
@@ -64,7 +64,7 @@ async function compareAll(
     const isOwn = name.timeline === own;
     await despiteRateLimit(() => compare(replica, reader, name, isOwn)).catch((error) => {
       // A copy may use different KEKs.
-      if (isOwn || !isUnreadable(error)) throw error;
+      if (isOwn || !(isCorruption(error) || lacksKek(error))) throw error;
     });
   }
   if (own === null || names.some(({ timeline }) => timeline === own)) return;

@@ -19,6 +19,7 @@ import { originalOfClone, otherWriter } from "./author.ts";
 import { type Successor, successorIn } from "./successor.ts";
 import {
   isUnreadable,
+  orClosed,
   orUnreadable,
   type Reader,
   type ReadRecord,
@@ -61,7 +62,7 @@ async function timelinesLeftBehind(reader: Reader, group: number): Promise<strin
   const former: string[] = [];
   for (const head of await readableHeads(reader, 0)) {
     const number = head.content.base;
-    const base = number === 0 ? null : await orUnreadable(readRecord(reader, head.header, number));
+    const base = number === 0 ? null : await orClosed(readRecord(reader, head.header, number));
     const rows = new Map(base?.content.kind === "base" ? base.content.slotRows : []);
     former.push(idOf(head), ...readFormerGroups(rows).keys());
   }

@@ -14,10 +14,10 @@ import type { ControlState } from "../../control/state.ts";
 import { backupKeyBinding, encodeKeyObject, type KeyObject } from "../../formats/backup/key.ts";
 import { objectIdBytes, objectName, type TimelineName } from "../../formats/backup/names.ts";
 import type { TimelinePlace } from "../../formats/backup/place.ts";
-import { timelinesOf } from "../read/listing.ts";
+import { forAll } from "../for-all.ts";
+import { timelinesWithKeys } from "../read/listing.ts";
+import { isCorruption, lacksKek } from "../read/source.ts";
 import {
-  forAll,
-  isUnreadable,
   keysOf,
   type Reader,
   type StoredKey,
@@ -130,13 +130,13 @@ export async function requireOthersOpen(
   removedId: string,
   remaining: readonly string[],
 ): Promise<void> {
-  for (const other of await timelinesOf(reader, own.group)) {
+  for (const other of await timelinesWithKeys(reader, own.group)) {
     if (other.timeline === own.timeline) continue;
     for (const keys of (await keysOf(reader, other)).values()) {
       const kekIds = kekIdsOf(keys);
       if (!kekIds.includes(removedId) || remaining.some((id) => kekIds.includes(id))) continue;
       const hasWriterEpoch = await withWriterEpoch(reader, keys, () => true).catch((error) => {
-        if (!isUnreadable(error)) throw error;
+        if (!isCorruption(error) && !lacksKek(error)) throw error;
         return true;
       });
       if (hasWriterEpoch === null) continue;

@@ -25,9 +25,10 @@ import {
 } from "../../formats/backup/record.ts";
 import type { Primitives } from "../../platform/crypto/primitives.ts";
 import { keepAliveTime } from "../../platform/process/scheduler.ts";
-import { headNumberOf, type Lister, timelinesOf } from "../read/listing.ts";
+import { forAll } from "../for-all.ts";
+import { headNumberOf, type Lister, timelinesWithKeys } from "../read/listing.ts";
+import { isCorruption, lacksKek } from "../read/source.ts";
 
-const callsAtOnceMax = 8;
 /** The delay is shorter than `answerMsMax`, and the deadline short enough for a node's start. */
 const kekRetries = {
   backoff: 1000,
@@ -47,20 +48,6 @@ export interface ReadRecord {
   readonly digest: Buffer;
   /** If the record starts a writer epoch, its data keys have been zeroed. */
   readonly content: Content;
-}
-
-/** Runs `work` for all items, a few at a time. No further work starts after a failure. */
-export async function forAll<T>(items: Iterable<T>, work: (item: T) => Promise<void>) {
-  const left = [...items].reverse();
-  const worker = async (): Promise<void> => {
-    for (let item = left.pop(); item !== undefined; item = left.pop())
-      await work(item).catch((error) => {
-        left.length = 0;
-        throw error;
-      });
-  };
-  const ended = await Promise.allSettled(Array.from({ length: callsAtOnceMax }, worker));
-  for (const one of ended) if (one.status === "rejected") throw one.reason;
 }
 
 /** The key objects of a timeline, or of one writer epoch. Corrupted objects are omitted. */
@@ -117,7 +104,8 @@ async function withKey<T>(
   for (const kek of availableFirst(keks))
     for (const stored of keys) {
       const key = await unwrapWith(kek, stored).catch((error) => {
-        failure = error;
+        // A KEK that is merely down may still open the record, whatever the others say.
+        if (failure === null || lacksKek(failure)) failure = error;
         return null;
       });
       try {
@@ -138,9 +126,20 @@ async function withKey<T>(
   throw new StrongroomError("KEK_WRONG", `${name} can only be opened with ${kekIds.join(", ")}`);
 }
 
-/** True if a record cannot be opened, and retrying would not help. */
+/**
+ * True if a record of the node's own timeline cannot be opened, and retrying would not help. A
+ * disabled KEK is no reason to give that timeline up, because it can be enabled again.
+ */
 export const isUnreadable = (error: unknown): error is StrongroomError =>
-  isStrongroomError(error, "BACKUP_OBJECT_MISSING", "BACKUP_OBJECT_DAMAGED", "KEK_WRONG");
+  isCorruption(error) || isStrongroomError(error, "KEK_WRONG");
+
+/** Like `orUnreadable`, for a record of another timeline. */
+export function orClosed<T>(reading: Promise<T>): Promise<T | null> {
+  return reading.catch((error) => {
+    if (!isCorruption(error) && !lacksKek(error)) throw error;
+    return null;
+  });
+}
 
 /** The result of `reading`, or null if it fails with an error of `isUnreadable`. */
 export function orUnreadable<T>(reading: Promise<T>): Promise<T | null> {
@@ -196,15 +195,17 @@ export function despiteRateLimit<T>(attempt: (progressed: () => void) => Promise
  */
 export async function readableHeads(reader: Reader, group: number, except = "") {
   const heads: (ReadRecord & { readonly author: Author })[] = [];
-  const names = (await timelinesOf(reader, group)).filter(({ timeline }) => timeline !== except);
+  const names = (await timelinesWithKeys(reader, group)).filter(
+    ({ timeline }) => timeline !== except,
+  );
   /** The unfinished timelines, with their heads if only the author is still unknown. */
   const left = new Map<TimelineName, ReadRecord | null>(names.map((name) => [name, null]));
   await despiteRateLimit((progressed) =>
     forAll(left, async ([name, known]) => {
-      const head = known ?? (await orUnreadable(readHead(reader, name)));
+      const head = known ?? (await orClosed(readHead(reader, name)));
       left.set(name, head);
       if (known === null) progressed();
-      const author = head && (await orUnreadable(readAuthor(reader, head)));
+      const author = head && (await orClosed(readAuthor(reader, head)));
       if (head !== null && author !== null) heads.push({ ...head, author });
       left.delete(name);
       progressed();

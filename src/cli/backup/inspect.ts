@@ -93,19 +93,16 @@ export async function verify(session: Session): Promise<number> {
   const { options } = session;
   const expected = listOf(options, "expect").map(parseExpectedHead);
   const full = options.full === true;
-  const results: (TimelineName & Verified)[] = [];
+  const results: Verified[] = [];
   for (const name of await wantedTimelines(session))
-    results.push({ ...name, ...(await verifyTimeline(session.timelines.of(name), full)) });
+    results.push(await verifyTimeline(session.timelines.of(name), full));
   const timelines = results.map(({ overview, ...rest }) => ({
     ...rest,
     restorable: Boolean(overview?.base),
     ...(overview === null ? { head: "", headTime: "" } : headOf(overview)),
   }));
-  const problems = await problemsOf(
-    session.source,
-    results,
-    listOf(options, "timeline").length > 0,
-  );
+  const areNamed = listOf(options, "timeline").length > 0;
+  const problems = await problemsOf(session.source, results, areNamed);
   session.print({ full, timelines, problems, damage: problems.length }, () => [
     ...renderTable([
       ["group", "timeline", "newest record", "records", "parts", "size"],

@@ -61,6 +61,7 @@ function uncheckedOf(replica: ErasureReplica, cycle: CycleRow): string[] {
     ...plaintextCopies(replica),
     "freed blocks of disks, snapshots of volumes, and copies of data directories",
     "audit logs, in which someone with the database's keys can confirm a guessed key name",
+    ...(replica.backup === null ? [] : ["copies of the backup, such as a replicated bucket"]),
     "standbys, exports, and the memory of processes",
   ];
 }

@@ -32,5 +32,5 @@ test("verify backup: a corrupted KEK id in the node's own timeline raises the al
 test("verify backup: an intact timeline under another KEK raises no alarm", async () => {
   const { objects, verify } = await open("test:a");
   for (const [name, bytes] of (await open("test:b")).objects) objects.set(name, bytes);
-  expect(await verify()).toEqual({ codes: ["KEK_WRONG"], hasAlarm: false });
+  expect(await verify()).toEqual({ codes: [], hasAlarm: false });
 });

@@ -6,7 +6,7 @@
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { problemsOf } from "../../backup/read/restorable.ts";
-import { timelinesAt } from "../../backup/read/source.ts";
+import { lacksKek, timelinesAt } from "../../backup/read/source.ts";
 import { listTimelines } from "../../backup/read/summary.ts";
 import { Timelines } from "../../backup/read/timeline.ts";
 import { verifyTimeline } from "../../backup/read/verify.ts";
@@ -58,9 +58,11 @@ async function verifyAll(
     begins(nth, names.length);
     const result = await verifyTimeline(all.of(name), full);
     // Another timeline may be intact, but need a KEK that this node does not have.
-    const found = result.problems.find(({ code }) => code !== "KEK_WRONG" || name.timeline === own);
-    if (found) backend.reportBackupCorruption(new StrongroomError(found.code, found.detail));
-    results.push(result);
+    const isOwn = name.timeline === own;
+    const errors = result.problems.map(({ code, detail }) => new StrongroomError(code, detail));
+    const found = errors.find((error) => isOwn || !lacksKek(error));
+    if (found) backend.reportBackupCorruption(found);
+    results.push({ ...result, isClosed: result.isClosed && !isOwn });
   }
   const problems = await problemsOf({ ...all.source, progress: () => {} }, results, false);
   if (problems.length === 0 && !results.some(({ overview }) => overview?.base))
