@@ -7,7 +7,7 @@
 import { StrongroomError } from "../base/errors.ts";
 import type { Origin } from "../formats/backup/content.ts";
 import { writeRows } from "../replica/propose/own-write.ts";
-import { backupRows, originName } from "../state/commands/server/backup-rows.ts";
+import { backupRows, originName, policyRows } from "../state/commands/server/backup-rows.ts";
 import type { BackupReplica } from "./backup-replica.ts";
 
 const name = "timeline";
@@ -86,7 +86,8 @@ export async function writeTimelineRow(
   }
   // The keyring forgets its oldest retired keys.
   const known = new Set([name, originName, writtenName, ...retired.map(retiredName)]);
-  for (const [name, from] of rows) if (!known.has(name)) changes.push({ name, from, to: "" });
+  for (const [name, from] of rows)
+    if (!known.has(name) && !name.startsWith(policyRows)) changes.push({ name, from, to: "" });
   if (!(await writeRows(group.proposer, backupRows, changes)))
     throw new StrongroomError("NODE_ENTRY_REFUSED", "the backup's row was changed concurrently");
 }

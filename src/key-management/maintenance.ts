@@ -19,9 +19,10 @@ import { purgeRetiredKeys } from "./retirement.ts";
 export function startKeyMaintenance(replica: Replica): void {
   const { options } = replica.node;
   const { state } = replica;
-  const policy = parsePolicy(options.rotateAfter ?? []);
+  // A mistyped limit must fail the start, rather than a job.
+  parsePolicy(options.rotateAfter ?? []);
   reportMismatch(replica);
-  addRotationJobs(replica, policy);
+  addRotationJobs(replica);
   if (replica.node.checksKeks) addKekCheckJob(replica);
   addKekRenewalJob(replica);
   if (state.haltedBy === null) replica.rewrites.resume();

@@ -15,6 +15,7 @@ import { envelopesMax } from "../crypto/envelope.ts";
 import { usageOf } from "../replica/keystate/key-usage.ts";
 import { hasFewEpochs } from "../replica/keystate/near-limits.ts";
 import { oldFormatKeys } from "../replica/keystate/old-format.ts";
+import { policiesOf } from "../replica/policies.ts";
 import type { Replica } from "../replica/replica.ts";
 import { renewIncarnation } from "./registration.ts";
 import { KeyRequests } from "./requests.ts";
@@ -91,7 +92,7 @@ const startupRotationMsMin = 3_600_000;
  * Adds the jobs that rotate keys by policy. Each key has its own job, so one failure blocks no
  * other.
  */
-export function addRotationJobs(replica: Replica, policy: RotationPolicy): void {
+export function addRotationJobs(replica: Replica): void {
   const { control, proposer, session, jobs, node } = replica;
   const requests = new KeyRequests(replica);
   const rotation = new Rotation(requests);
@@ -119,6 +120,7 @@ export function addRotationJobs(replica: Replica, policy: RotationPolicy): void 
     jobs.whileLeading(`${purpose}-key-rotation`, options, async () => {
       const key = control.active(purpose);
       if (key === null || !canRotate()) return;
+      const policy = parsePolicy(policiesOf(replica).rotateAfter);
       const reason = key.id === startupKeyId ? "startup" : reasonFor(replica, key, policy[purpose]);
       if (reason !== null) await rotation.because(reason, purpose);
     });

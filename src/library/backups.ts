@@ -117,6 +117,8 @@ export interface Restored {
   /** The time of the restored state. */
   readonly time: Date;
   readonly keys: number;
+  /** The public key that signed the original's audit log. The restored database has a new one. */
+  readonly earlierAuditKey: string;
 }
 
 function reading<T>(
@@ -213,7 +215,10 @@ export function restoreTo(
     if (cuts.length > 1 || cut.slots.includes(0))
       throw new StrongroomError("BACKUP_SEVERAL_GROUPS");
     const request = { ...defaults, dataDir, stateDir, cacheBytes, compress, cuts, cluster: false };
-    const [{ keys }] = await restore(request, { source: timelines.source, kekSet });
-    return { timeline: cut.timeline, time: new Date(cut.timeMs), keys };
+    const [{ keys, earlierAuditKey }] = await restore(request, {
+      source: timelines.source,
+      kekSet,
+    });
+    return { timeline: cut.timeline, time: new Date(cut.timeMs), keys, earlierAuditKey };
   });
 }

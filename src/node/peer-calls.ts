@@ -23,6 +23,7 @@ import { memberFileCalls } from "../key-management/member-files.ts";
 import { proofCall } from "../key-management/members.ts";
 import { confirmRemovalCall } from "../key-management/removed-wrapped-keys.ts";
 import { KeyRequests } from "../key-management/requests.ts";
+import { policiesCall } from "../replica/policies.ts";
 import type { Replica } from "../replica/replica.ts";
 import { searchCalls } from "../replica/search/groups/calls.ts";
 import { changeUsersCall } from "../replica/shared/replicated-users.ts";
@@ -49,6 +50,7 @@ const replicaCalls = [
   timelineViewCall,
   holdingCall,
   keepCall,
+  policiesCall,
   ...memberFileCalls,
   ...groupUserCalls,
   ...gateCalls,

@@ -11,6 +11,7 @@ import type { Membership } from "../cluster/membership.ts";
 import { listedErasures } from "../key-management/erasure/backups.ts";
 import { startKeyMaintenance } from "../key-management/maintenance.ts";
 import { RedisReplicaService } from "../redis-replicas/service.ts";
+import { addPoliciesJob } from "../replica/policies.ts";
 import type { Replica } from "../replica/replica.ts";
 import { prepareScripts } from "../replica/scripts.ts";
 import type { Close } from "./checks.ts";
@@ -45,6 +46,7 @@ export function beginServing(replica: Replica, membership: Membership | null): C
   replica.attachRedisReplicas(redisReplicas);
   prepareScripts(replica).catch(replica.crashed);
   startKeyMaintenance(replica);
+  addPoliciesJob(replica);
   addSoleGroupJob(replica);
   addPlacementJob(replica);
   const checkVolumes = volumeCheck(replica);

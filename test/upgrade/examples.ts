@@ -50,6 +50,7 @@ type WithoutExample =
   | "bounded-names"
   | "settings-in-bases"
   | "erased-etcd-files"
+  | "stored-policies"
   | "undivided-slots";
 
 const table: Record<Exclude<Feature, WithoutExample>, Omit<Example, "feature">> = {

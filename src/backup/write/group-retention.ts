@@ -7,13 +7,14 @@
 import { isStrongroomError } from "../../base/errors.ts";
 import { definePeerCall } from "../../replica/api/peer-call.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
-import { settingOf } from "../../settings/options.ts";
+import { policiesOf } from "../../replica/policies.ts";
+import type { BackupReplica } from "../backup-replica.ts";
 
 export const keepCall = definePeerCall(
   "backup-keep",
   { idempotent: true, timeoutMs: 1000 },
-  async ({ node }: { readonly node: NodeSystem }): Promise<number> =>
-    node.destination === null ? 0 : settingOf(node.options, "backup-keep"),
+  async (replica: BackupReplica): Promise<number> =>
+    replica.node.destination === null ? 0 : policiesOf(replica).keepMs,
 );
 
 /** A node that does not answer is omitted, because it must not fill the destination. */

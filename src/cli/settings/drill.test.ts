@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { settingNames } from "../../settings/table.ts";
-import { drillStandbySettings, policiesOf, prepareDrillNode } from "./drill.ts";
+import { drillStandbySettings, prepareDrillNode } from "./drill.ts";
 import { resolveSettings } from "./resolve.ts";
 
 const places = { "data-dir": "/site/data", "state-dir": "/keys/state", backup: "/mnt/backup" };
@@ -73,12 +73,4 @@ test("drill: its node does not start with a new database, or without the real AC
   const settings = settingsWith({ aclfile: "/etc/missing.acl" });
   expect(() => prepareDrillNode(promotedDisk(), settings, "/other")).toThrow("no promoted standby");
   expect(() => prepareDrillNode(promotedDisk(), settings, "/drill")).toThrow("ACL_FILE_UNUSABLE");
-});
-
-test("drill: a policy is marked as the default only if nothing has set it", () => {
-  expect(policiesOf(settingsWith({ "erase-within": "720h", "backup-keep": "7d" }))).toEqual([
-    { name: "erase-within", value: "30d", isDefault: false },
-    { name: "rotate-after", value: "none", isDefault: true },
-    { name: "backup-keep", value: "7d", isDefault: false },
-  ]);
 });

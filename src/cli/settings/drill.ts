@@ -6,7 +6,6 @@
  * @module
  */
 import { join, resolve } from "node:path";
-import { formatDuration } from "../../base/duration.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
 import { whereUsable } from "../../platform/disk/path-errors.ts";
@@ -128,20 +127,4 @@ export function drillNodeSettings(real: Settings, given: string): Settings {
     // Without a path, CONFIG REWRITE is refused.
     file: { ...settings.file, path: "" },
   };
-}
-
-/**
- * The policies that are not stored with the data. A failover ends or changes them without an error,
- * unless the second site's configuration repeats them.
- */
-export function policiesOf(settings: Settings) {
-  const { "erase-within": eraseMs, "rotate-after": limits, "backup-keep": keepMs } = settings;
-  const values = {
-    "erase-within": eraseMs === undefined ? "none" : formatDuration(eraseMs),
-    "rotate-after": limits.join(", ") || "none",
-    "backup-keep": formatDuration(keepMs),
-  };
-  return (Object.keys(values) as (keyof typeof values)[]).map((name) => {
-    return { name, value: values[name], isDefault: !settings.file.explicit.has(name) };
-  });
 }

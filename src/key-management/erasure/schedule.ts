@@ -7,6 +7,7 @@
 import { formatDuration } from "../../base/duration.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
+import { policiesOf } from "../../replica/policies.ts";
 import type { ErasureReplica } from "./erasure-replica.ts";
 
 /** The re-encryption rate of a cycle, which leaves most of the disk bandwidth to clients. */
@@ -17,8 +18,12 @@ const copiesMax = 2;
 const stepsMs = 1000;
 
 /** The milliseconds between the starts of two cycles, or Infinity without a deadline. */
-export function periodMs({ node, backup }: ErasureReplica): number {
-  return ((node.options.eraseWithinMs ?? Number.POSITIVE_INFINITY) - (backup?.keepMs ?? 0)) / 2;
+export function periodMs(replica: ErasureReplica): number {
+  const { eraseWithinMs = Number.POSITIVE_INFINITY } = policiesOf(replica);
+  const leftMs = eraseWithinMs - (replica.backup?.keepMs ?? 0);
+  // An inherited value may contradict an option. The nodes then still meet the deadline, and the
+  // backups that miss it raise the alarm.
+  return (leftMs >= 2 * stepsMs ? leftMs : eraseWithinMs) / 2;
 }
 
 /**
@@ -69,7 +74,7 @@ export function isCycleDue(replica: ErasureReplica): boolean {
   const { erasures, node } = replica;
   if (erasures.get("due") !== null || nextCycleMs(replica) <= node.clock.nowMs()) return true;
   const last = erasures.get("cycle")?.number ?? 0;
-  const hasSchedule = node.options.eraseWithinMs !== undefined;
+  const hasSchedule = policiesOf(replica).eraseWithinMs !== undefined;
   return erasures
     .list("erasure")
     .some(({ cycle, urgent }) => cycle > last && (urgent || !hasSchedule));

@@ -4,6 +4,7 @@
  */
 import { firstKeyIds } from "../../control/planning.ts";
 import type { ErasureSummary } from "../../replica/api/erasure-api.ts";
+import { policiesOf } from "../../replica/policies.ts";
 import { lastCertificate } from "./certify.ts";
 import type { ErasureReplica } from "./erasure-replica.ts";
 import { keksToReplace } from "./remains.ts";
@@ -39,14 +40,14 @@ function problemOf({ jobs }: ErasureReplica): string {
 }
 
 export function summaryOf(replica: ErasureReplica): ErasureSummary {
-  const { erasures, node, control } = replica;
+  const { erasures, control } = replica;
   const cycle = erasures.get("cycle");
   const last = lastCertificate(replica);
   const certificate = last?.number ?? 0;
   const open = erasures.list("erasure").filter((one) => one.cycle === 0 || one.cycle > certificate);
   const nextMs = nextCycleMs(replica);
   return {
-    deadlineMs: node.options.eraseWithinMs ?? 0,
+    deadlineMs: policiesOf(replica).eraseWithinMs ?? 0,
     erasedBeforeMs: last?.beganMs ?? control.keys.get(firstKeyIds.storage)?.createdMs ?? 0,
     nextCycleMs: Number.isFinite(nextMs) ? nextMs : 0,
     cycle: cycle?.number ?? 0,

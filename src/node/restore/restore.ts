@@ -16,6 +16,7 @@ import type { Disk } from "../../base/ports.ts";
 import { newHistoryId } from "../../control/document.ts";
 import { folders, keyringGroup } from "../../replica/api/data-directory.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
+import type { PolicyTexts } from "../../replica/policies.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { parameterRows } from "../../stored-settings/parameters.ts";
 import type { LaterChanges } from "../../stored-settings/restored.ts";
@@ -41,6 +42,10 @@ export interface RestoredGroup {
   readonly nodeId: string;
   /** Includes keys in slots that the group no longer owns. */
   readonly keys: number;
+  /** The public key that signed the original's audit log at the restored time, in hex. */
+  readonly earlierAuditKey: string;
+  /** The original's settings, which apply unless the node is given others. */
+  readonly inherited: PolicyTexts;
   /** Absent for a promotion, whose state is the end of the backup. */
   readonly laterChanges?: LaterChanges;
 }
@@ -108,12 +113,15 @@ export async function restoreGroup(
   // A former member may still be running, so the new one must not reuse its id.
   const nodeId = request.nodeId ?? (request.cluster ? newNodeId(random) : undefined);
   const restored = await withState(nodeId, async (replica) => {
-    const { keeper, identity } = replica.node;
+    const { keeper, identity, keystore } = replica.node;
     const { directory, databaseCount } = replica.databases;
     await checkRoom(replica, cut, request.isLastCopy === true);
     const step = `group ${cut.group}: creating new keys`;
     source.progress(step, 0);
-    const laterChanges = await renew(replica, cut);
+    // The renewal retires the peer key, from which the audit key is derived.
+    const signer = keystore.auditSigner(replica.control.active("peer")?.id ?? 0);
+    const earlierAuditKey = signer?.publicKey ?? "";
+    const { laterChanges, inherited } = await renew(replica, cut);
     // The new history id prevents a member from joining the group from which it was copied.
     const kind = request.cluster ? { historyId: newHistoryId(random) } : { generation: 0 };
     await keeper.write({ ...keeper.document, ...kind, replaces: undefined, groups: undefined });
@@ -125,6 +133,8 @@ export async function restoreGroup(
       dataDir,
       nodeId: identity.id,
       keys,
+      earlierAuditKey,
+      inherited,
       ...(cut.overview && { laterChanges }),
     };
   });

@@ -11,3 +11,6 @@ export const backupRows = changeRows(
 
 /** The row that says how the current timeline began. Its first word is the kind of origin. */
 export const originName = "origin";
+
+/** Prefix for the name of a setting that a restore inherits. See `replica/policies.ts`. */
+export const policyRows = "policy:";
