@@ -63,10 +63,10 @@ const rows = {
     severity: "critical",
     area: "backup",
     endedBy: "acknowledgement",
-    message: "the backup has a missing or corrupted object",
+    message: "the backup has a missing, archived or corrupted object",
     remedy:
-      "run `strongroom backup verify`, look for a lifecycle rule that expires objects, and see " +
-      "docs/operations/backup.md",
+      "run `strongroom backup verify`, remove any lifecycle rule that expires or archives " +
+      "objects, and see docs/operations/backup.md",
   },
   "backup-failed": {
     severity: "warning",
@@ -121,12 +121,33 @@ const rows = {
     message: "this node cannot read the backup that another node is writing",
     remedy: "mount the same network directory on every machine, or use a bucket",
   },
+  "backup-restored-elsewhere": {
+    severity: "warning",
+    area: "backup",
+    endedBy: "acknowledgement",
+    message:
+      "a restored copy began to run while this database did not write its backup, and may have " +
+      "replaced it",
+    remedy:
+      "unless it is a test copy, stop this database, send its clients to the other one, and see " +
+      "docs/operations/second-site.md",
+  },
   "backup-unreadable": {
     severity: "warning",
     area: "backup",
     endedBy: "time",
     message: "the backup destination refuses reads, so lost objects would go unnoticed",
     remedy: "allow the node to list and read its objects",
+  },
+  "backup-waits": {
+    severity: "warning",
+    area: "backup",
+    endedBy: "wait",
+    message:
+      "the node creates no database until its backup destination shows that none has been lost",
+    remedy:
+      "repair the destination; if the database is certainly new, you can instead start once with " +
+      "--backup-new-timeline",
   },
   clearing: {
     severity: "warning",

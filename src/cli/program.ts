@@ -80,7 +80,8 @@ export const exitStatus = {
 const ofSettings =
   /^(KEK|CONFIG|ENCRYPTION|ACL_FILE|DATA_DIR_OF|RESTORE_SETTINGS)_|_TLS_|^NODE_ID_CHANGED$/;
 /** Errors after which a machine needs another command before it can start. */
-const ofMachine = /^(MACHINE|MEMBER_FILE|ETCD_PROGRAM)_|^(RECOVERY_UNFINISHED|GROUP_REMOVED)$/;
+const ofMachine =
+  /^(MACHINE|MEMBER_FILE|ETCD_PROGRAM)_|^(RECOVERY_UNFINISHED|GROUP_REMOVED|BACKUP_REPLACED)$/;
 
 type Options = Record<string, unknown>;
 type Run = (status: number) => void;

@@ -164,6 +164,7 @@ class Opening {
     awaitsKeyService,
     openKek,
     locked,
+    awaitsDestination = false,
   }: NodeDeps): Promise<{ deps: KeyMaterialDeps; kekSet: KekSet }> {
     const { system, closers } = this;
     const { options, disk, random, primitives, scheduler, alarm, stopping } = system;
@@ -188,7 +189,7 @@ class Opening {
     for (const { error } of broken) alarm("kek-broken", error);
     const own = { disk, random, primitives, keks, broken: broken[0]?.error ?? null, waiting };
     const mayCreate = async (): Promise<void> => {
-      this.backupAnswers = await requireNoTimeline(system, keks);
+      this.backupAnswers = await requireNoTimeline(system, keks, awaitsDestination);
     };
     return { deps: { ...own, known, mayCreate, build: system.build }, kekSet };
   }

@@ -46,6 +46,8 @@ export interface NodeDeps {
   readonly host?: string;
   /** Overrides the destination given by `backup`. */
   readonly destination?: ObjectStore;
+  /** A new database waits for a destination that does not answer. By default, its start fails. */
+  readonly awaitsDestination?: boolean;
   readonly clock?: Clock;
   readonly disk?: Disk;
   readonly volumes?: Volumes;

@@ -115,7 +115,11 @@ test("backup: a directory that hangs delays no start, reload or stop for long", 
   tags: "fuse",
 }, async () => {
   const { volume, prefix } = hangingVolume();
-  const server = await new Server({ prefix, flags: ["--backup", `${volume}/backup`] }).start();
+  // A new database would wait for the directory.
+  const server = await new Server({ prefix }).start();
+  await server.stop();
+  server.flags = ["--backup", `${volume}/backup`];
+  await server.start();
   const client = await server.client();
   server.process?.signal("SIGHUP");
   await server.untilPrinted("the configuration was reloaded");

@@ -160,7 +160,7 @@ test("backups: a gap is shown, a point in time is restored, corruption is found"
   await operator.sees("BACKUP_OBJECT_DAMAGED");
   writeFileSync(part as string, intact);
   await operator.go("Overview");
-  await operator.sees("has a missing or corrupted object");
+  await operator.sees("has a missing, archived or corrupted object");
 });
 
 test("encryption: the certificate of an erasure is valid", async () => {

@@ -63,7 +63,8 @@ function configure(kek: string): Record<string, string> {
 }
 
 test("second site: the drill uses the real configuration, and changes nothing else", async () => {
-  const primary = new Server({ password: "leaked", flags: ["--backup", inFolder("backup")] });
+  const flags = ["--backup", inFolder("backup"), "--erase-within", "30d"];
+  const primary = new Server({ password: "leaked", flags });
   const files = configure(primary.kek);
   const original = await (await primary.start()).client();
   await original.call("CONFIG", "SET", "requirepass", "current");

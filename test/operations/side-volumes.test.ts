@@ -108,8 +108,11 @@ test("side volumes: the token of an AWS web identity stops only the backup", asy
     AWS_ROLE_ARN: "arn:aws:iam::123456789012:role/node",
     AWS_REGION: "us-east-1",
   };
-  const flags = ["--backup", "s3://bucket/path", "--backup-endpoint", "http://127.0.0.1:1"];
-  const server = await new Server({ flags, environment }).start();
+  // A new database would wait for the bucket.
+  const server = await new Server({ environment }).start();
+  await server.stop();
+  server.flags = ["--backup", "s3://bucket/path", "--backup-endpoint", "http://127.0.0.1:1"];
+  await server.start();
   await until(async () => (await server.run("health")).output.includes(token));
   expect(await (await server.client()).call("SET", "a", "b")).toBe("OK");
   expect((await server.stop()).status).toBe(0);

@@ -136,6 +136,10 @@ export class Chain {
     scope.signal.throwIfAborted();
     this.appendedMs = scope.monotonicMs;
     scope.context.destination.appendedMs = sentMs;
+    const toMs = scope.timeMs;
+    const fromMs = timeline.progress?.timeMs ?? toMs;
+    if (toMs - fromMs > freshMsMax)
+      timeline.silence = { fromMs: timeline.silence?.fromMs ?? fromMs, toMs };
     timeline.useRecord(number, recordDigest(primitives, record), content);
   }
 

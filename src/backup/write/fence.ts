@@ -25,6 +25,7 @@ import { readTimelineRow } from "../timeline-row.ts";
 import { askOthers, orNull, requireFollowing, viewMsMax } from "./other-nodes.ts";
 import { type Successor, successorIn } from "./successor.ts";
 import type { TimelineMatch } from "./timeline-match.ts";
+import { startTimeOf } from "./wall-time.ts";
 import {
   orUnreadable,
   type Reader,
@@ -67,8 +68,8 @@ export const timelineViewCall = definePeerCall(
 );
 
 /** A record from after the start may be a clone's, which must not stop its original. */
-export function predatesStart({ node }: BackupReplica, { content }: ReadRecord): boolean {
-  return content.timeMs < node.clock.nowMs() - (node.clock.monotonicMs() - node.startedMs);
+export function predatesStart(replica: BackupReplica, { content }: ReadRecord): boolean {
+  return content.timeMs < startTimeOf(replica);
 }
 
 /**

@@ -14,6 +14,8 @@ import type { LeaderBackup } from "./leader-backup.ts";
 const reporting = { alarm: "backup-failed", graceMs: 1500 } as const;
 /** A backup that lags by more than this is reported even if no upload fails. */
 const lagMsMax = 4000;
+/** While a backup catches up, each of its records is late. */
+const searchMs = 10_000;
 const attemptBackoff = exponentialBackoff(100, 2000);
 /** Every attempt to take a base leaves a writer epoch behind, so the delay grows to minutes. */
 const baseBackoff = exponentialBackoff(1000, 300_000);
@@ -69,6 +71,12 @@ export function addBackupJobs(
     leadership,
     { isDue: () => leader()?.bases.others.isDue === true },
     async () => leader()?.bases.others.ask(),
+  );
+  runner.add(
+    "backup-replacement",
+    timeline,
+    { everyMs: searchMs, isDue: () => leader()?.known?.timeline.silence != null },
+    async () => leader()?.searchSilence(),
   );
   return { entries, base, lag, keks, maintenance };
 }

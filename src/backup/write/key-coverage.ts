@@ -26,16 +26,16 @@ interface BackupKey {
 
 export class KeyCoverage {
   private readonly scope: Scope;
-  private readonly keepMs: number;
+  private readonly settings: { readonly keepMs: number };
   private key: BackupKey = { wrappedBy: [], keptMs: null, awaited: [] };
   /** The KEKs that some key has lacked since the monotonic time `degradedMs`. */
   private behind: readonly string[] = [];
   private degradedMs = 0;
 
   /** @param scope - Aborted when the leadership ends. */
-  constructor(scope: Scope, keepMs: number) {
+  constructor(scope: Scope, settings: KeyCoverage["settings"]) {
     this.scope = scope;
-    this.keepMs = keepMs;
+    this.settings = settings;
   }
 
   /** The index key is never rotated, so it also has a KEK that a rotation has excluded. */
@@ -94,7 +94,7 @@ export class KeyCoverage {
     if (this.unlessRemoved(wrappedBy).length < wrappedBy.length || wrappedBy.length < 2)
       return false;
     const beganMs = scope.monotonicMs;
-    if (beganMs - (key.keptMs ?? beganMs) >= this.keepMs) return false;
+    if (beganMs - (key.keptMs ?? beganMs) >= this.settings.keepMs) return false;
     if (key.awaited.length === 0) key.awaited = await this.unusable(wrappedBy);
     if (key.awaited.length === 0) return false;
     key.keptMs ??= beganMs;

@@ -5,7 +5,7 @@
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
-import type { Base, Origin } from "../../formats/backup/content.ts";
+import type { Base, BasePlace, Origin } from "../../formats/backup/content.ts";
 import {
   parseObjectName,
   recordName,
@@ -25,11 +25,12 @@ import { KeyCoverage } from "./key-coverage.ts";
 import { LogRetention } from "./log-retention.ts";
 import { Maintenance } from "./maintenance.ts";
 import { requireMajorityForMove } from "./placement.ts";
+import { reportReplacement } from "./replacement.ts";
 import { Shipper } from "./shipper.ts";
 import { probe } from "./start.ts";
 import { Timeline } from "./timeline.ts";
 import { lost, matchTimeline, type TimelineMatch } from "./timeline-match.ts";
-import { isUnreadable, type ReadRecord, readRecord } from "./writer-epochs.ts";
+import { isUnreadable, keysOf, type ReadRecord, readRecord } from "./writer-epochs.ts";
 
 /**
  * A destination that keeps losing its data must not receive a full copy of the store every time.
@@ -67,7 +68,7 @@ export class LeaderBackup {
     this.scope = new Scope(context);
     this.beganMs = this.scope.monotonicMs;
     this.logRetention = new LogRetention(context.replica, context.capture);
-    this.coverage = new KeyCoverage(this.scope, settings.keepMs);
+    this.coverage = new KeyCoverage(this.scope, settings);
     this.bases = new Bases(context, this.logRetention, this.coverage, settings);
   }
 
@@ -92,6 +93,15 @@ export class LeaderBackup {
   /** One run of the job `backup-keks`. */
   async healKeys(): Promise<void> {
     if (this.known !== null) await this.coverage.heal(this.known.maintenance);
+  }
+
+  /** One run of the job `backup-replacement`. */
+  async searchSilence(): Promise<void> {
+    if (this.known?.timeline.silence == null) return;
+    const { timeline, scope } = this.known;
+    const { silence, place } = this.known.timeline;
+    await reportReplacement(this.context.replica, scope.reader, place, silence);
+    if (timeline.silence === silence) timeline.silence = null;
   }
 
   private async attemptUpload(scope: Scope): Promise<void> {
@@ -158,7 +168,7 @@ export class LeaderBackup {
       await scope.delay(checkMs);
       if (checks % checksPerNote === 0) this.note("head");
       const name = recordName(timeline.place, newestWriterEpoch());
-      const floor = await this.firstWriterEpoch(scope, timeline.place).catch(failed);
+      const floor = await this.floorOf(scope, timeline.place, timeline.bases).catch(failed);
       const found = await objects.get(name, scope).catch(failed);
       const isGone = found === null && name === recordName(timeline.place, newestWriterEpoch());
       if (isGone || floor > newestWriterEpoch())
@@ -272,7 +282,7 @@ export class LeaderBackup {
   private async resume(scope: Scope, { header, digest, content }: ReadRecord): Promise<Timeline> {
     const { database, group, timeline: id, number } = header;
     const base = content.base === 0 ? null : await this.readBase(scope, header, content.base);
-    const floor = await this.firstWriterEpoch(scope, header);
+    const floor = await this.floorOf(scope, header, base?.bases ?? []);
     const newest = base?.bases.at(-1);
     if (newest !== undefined && newest.writerEpoch < floor)
       throw new StrongroomError(
@@ -299,6 +309,17 @@ export class LeaderBackup {
       throw new StrongroomError("BACKUP_OBJECT_DAMAGED", recordName(place, number));
     await readRecord(scope.reader, place, newest.writerEpoch);
     return content;
+  }
+
+  /**
+   * Like `firstWriterEpoch`. The bases below the result are given up and pruned, so a listing that
+   * merely skips their keys is not enough: each of them is also looked up by its writer epoch.
+   */
+  private async floorOf(scope: Scope, place: TimelineName, bases: readonly BasePlace[]) {
+    const first = await this.firstWriterEpoch(scope, place);
+    for (const { writerEpoch } of bases.filter((base) => base.writerEpoch < first))
+      if ((await keysOf(scope.reader, place, writerEpoch)).has(writerEpoch)) return writerEpoch;
+    return first;
   }
 
   /** The oldest writer epoch that still has a key. */

@@ -1,12 +1,13 @@
 /**
- * The startup checks for `--backup`. They reject an outdated copy of the data directory, and a new
- * database in place of a lost one. An unreachable destination does not prevent startup, unless the
- * operator has made it required.
+ * The startup checks for `--backup`. They reject an outdated copy of the data directory, a database
+ * that has been replaced, and a new database in place of a lost one. An unreachable destination
+ * does not keep an existing database down, unless the operator has made it required.
  * @module
  */
 
 import { isAbsolute, relative } from "node:path";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { exponentialBackoff, type RetryPolicy, retry, stoppable } from "../../base/retry.ts";
 import {
   appendOnly,
   checkCreateOnce,
@@ -20,14 +21,33 @@ import type { NodeSystem } from "../../replica/node-context.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 import { headNumberOf } from "../read/listing.ts";
 import { readTimelineRow } from "../timeline-row.ts";
-import { type OtherWriter, otherWriter } from "./author.ts";
+import { freshMsMax, isRecovering, type OtherWriter, otherWriter } from "./author.ts";
 import { giveWayTo, stopIfLogRestored } from "./fence.ts";
 import { pollMs, watchMs } from "./old-timelines.ts";
+import { awaitNextRecord, replacedWhileDown } from "./replacement.ts";
 import { type Successor, successorIn } from "./successor.ts";
 import { matchTimeline, otherTimelines } from "./timeline-match.ts";
 import { isUnreadable, type Reader, readHead } from "./writer-epochs.ts";
 
 export const answerMsMax = 5000;
+/** S3 fails single requests now and then, for example with SlowDown. A timeout is not repeated. */
+const passingFailures: RetryPolicy = {
+  backoff: exponentialBackoff(100, 400),
+  attemptsMax: 4,
+  deadlineMs: answerMsMax,
+  retryIf: (error) => isStrongroomError(error, "DESTINATION_UNREACHABLE"),
+};
+const waitBackoff = exponentialBackoff(500, 5000);
+/** Repeating the check would not change these errors. */
+const verdicts = [
+  "BACKUP_AHEAD",
+  "BACKUP_REPLACED",
+  "DESTINATION_DRIVER_MISSING",
+  "DESTINATION_UNSUITABLE",
+  "LOG_LOST",
+] as const;
+
+type Check = (objects: ObjectStore, signal: AbortSignal) => Promise<void>;
 
 /** The node's group number, as used in object names at the destination. */
 export const groupOf = ({ cluster }: NodeSystem): number => cluster?.root.place.group ?? 0;
@@ -68,38 +88,57 @@ export function probe(system: NodeSystem, objects: ObjectStore, signal: AbortSig
   return checkCreateOnce(objects, `probe-${system.random.public(8).toString("hex")}`, { signal });
 }
 
+function insist(system: NodeSystem, objects: ObjectStore, work: Check): Promise<void> {
+  return retry(system, passingFailures, () => withinAnswer(objects, answerMsMax, work));
+}
+
+/** True if the node need not fail because of this error of a check. */
+function isTolerated({ options }: NodeSystem, error: unknown): boolean {
+  if (options.backupRequired === true) return false;
+  return isStrongroomError(error) && !verdicts.some((code) => code === error.code);
+}
+
 /** @returns true if the destination responded. */
-async function check(
-  system: NodeSystem,
-  work: (objects: ObjectStore, signal: AbortSignal) => Promise<void>,
-): Promise<boolean> {
-  const { destination: objects, options } = system;
-  if (objects === null) return false;
+async function check(system: NodeSystem, work: Check): Promise<boolean> {
+  if (system.destination === null) return false;
   try {
-    await withinAnswer(objects, answerMsMax, work);
+    await insist(system, system.destination, work);
     return true;
   } catch (error) {
-    const final = ["BACKUP_AHEAD", "DESTINATION_DRIVER_MISSING", "DESTINATION_UNSUITABLE"] as const;
-    // The writer will run into any other problem again, and raise the alarm then.
-    if (!isStrongroomError(error) || options.backupRequired === true) throw error;
-    if (isStrongroomError(error, "LOG_LOST", ...final)) throw error;
+    // The writer will run into the problem again, and raise the alarm then.
+    if (!isTolerated(system, error)) throw error;
     return false;
   }
 }
 
 /**
- * Must be called before a database is created.
- * @returns true if the destination responded.
- * @throws BACKUP_AHEAD, DESTINATION_*.
+ * Must be called before a database is created. Only the destination can tell whether the node has
+ * lost its volumes, so no error of it counts as an answer.
+ * @param waits - Repeats the request until the destination answers, instead of failing.
+ * @returns true if the destination accepts writes.
+ * @throws BACKUP_AHEAD, DESTINATION_*, NODE_STOPPING.
  */
-export function requireNoTimeline(system: NodeSystem, keks: Reader["keks"]): Promise<boolean> {
-  return check(system, async (objects, signal) => {
-    const reader = { objects, signal, keks, primitives: system.primitives };
-    const others = await otherTimelines(reader, groupOf(system));
-    if (others !== null && system.options.backupNewTimeline !== true)
-      throw new StrongroomError("BACKUP_AHEAD", others);
-    await probe(system, objects, signal);
-  });
+export async function requireNoTimeline(system: NodeSystem, keks: Reader["keks"], waits: boolean) {
+  const { destination, options, primitives, scheduler, stopping, cluster, alarm } = system;
+  if (destination === null) return false;
+  const look: Check = async (objects, signal) => {
+    const others = await otherTimelines({ objects, signal, keks, primitives }, groupOf(system));
+    if (others !== null) throw new StrongroomError("BACKUP_AHEAD", others);
+  };
+  const policy: RetryPolicy = {
+    backoff: waitBackoff,
+    retryIf: (error) => waits && isTolerated(system, error),
+    onRetry: async (error) => {
+      // Another founder has created the database in the meantime.
+      if (cluster !== null && (await cluster.root.keyring()) !== null) throw error;
+      alarm("backup-waits", error, `startup is waiting: ${error.message}`);
+    },
+  };
+  if (options.backupNewTimeline !== true)
+    await retry({ scheduler: stoppable(scheduler, stopping) }, policy, () =>
+      insist(system, destination, look),
+    );
+  return check(system, (objects, signal) => probe(system, objects, signal));
 }
 
 /**
@@ -124,7 +163,9 @@ async function requireSilence(node: NodeSystem, { head, about }: OtherWriter): P
 }
 
 /**
- * Like `requireNoTimeline`, but for a single node that has replayed its log and not written yet.
+ * For a single node that has replayed its log and not written yet.
+ * @returns true if the destination responded.
+ * @throws BACKUP_AHEAD, BACKUP_OF_ORIGINAL, BACKUP_REPLACED, DESTINATION_*.
  */
 export async function requireOwnHead(replica: BackupReplica): Promise<boolean> {
   const { node } = replica;
@@ -135,6 +176,13 @@ export async function requireOwnHead(replica: BackupReplica): Promise<boolean> {
     const match = await matchTimeline(replica, reader, groupOf(node));
     const isAhead = match.kind === "diverged" && match.reason.code === "BACKUP_AHEAD";
     if (isAhead && node.options.backupNewTimeline !== true) throw match.reason;
+    const row = readTimelineRow(replica);
+    if (typeof row === "object" && node.options.backupNewTimeline !== true) {
+      const head = match.kind === "continue" ? match.head : null;
+      const own = { group: groupOf(node), timeline: row.timeline };
+      const refusal = await replacedWhileDown(replica, reader, own, head);
+      if (refusal !== null) throw refusal;
+    }
     if (match.kind === "continue") other = await otherWriter(replica, reader, match.head, askedMs);
     await probe(node, objects, signal);
   });
@@ -166,8 +214,8 @@ export async function requireCurrentLog(replica: BackupReplica): Promise<void> {
 
 /**
  * For a member that has caught up with its group, and has not admitted clients yet.
- * @throws MACHINE_SUPERSEDED, BACKUP_OF_RECOVERY; LOG_LOST, after which the node waits;
- *   DESTINATION_*.
+ * @throws MACHINE_SUPERSEDED, BACKUP_OF_RECOVERY, BACKUP_REPLACED; LOG_LOST, after which the node
+ *   waits; DESTINATION_*.
  */
 export async function requireNoSuccessor(replica: BackupReplica): Promise<void> {
   const { node } = replica;
@@ -181,7 +229,9 @@ export async function requireNoSuccessor(replica: BackupReplica): Promise<void> 
   const row = state.fault === null ? readTimelineRow(replica) : "none";
   if (typeof row === "string") return;
   let successor: Successor | null = null;
-  await check(node, async (objects, signal) => {
+  let replaced: StrongroomError | null = null;
+  let isRecent = false;
+  const look: Check = async (objects, signal) => {
     const reader = { objects, signal, primitives: node.primitives, keks: node.kekSet.keks };
     const name = { group: groupOf(node), timeline: row.timeline };
     const head = await readHead(reader, name).catch((error) => {
@@ -189,7 +239,17 @@ export async function requireNoSuccessor(replica: BackupReplica): Promise<void> 
       return error;
     });
     successor = await successorIn(replica, reader, head);
-  });
+    const own = head instanceof StrongroomError ? null : head;
+    isRecent = own !== null && node.clock.nowMs() - own.content.timeMs < freshMsMax;
+    if (successor === null && !isRecovering(node))
+      replaced = await replacedWhileDown(replica, reader, name, own);
+  };
+  await check(node, look);
+  if (replaced !== null && isRecent) {
+    await awaitNextRecord(replica);
+    await check(node, look);
+  }
+  if (replaced !== null) throw replaced;
   const reason = successor === null ? null : await giveWayTo(replica, successor, "starting");
   if (reason === null) return;
   if (reason.code !== "BACKUP_SUPERSEDED") throw reason;

@@ -5,6 +5,7 @@
 import type { Base, BasePlace, BaseSegment, Gap, Progress } from "../../formats/backup/content.ts";
 import type { TimelinePlace } from "../../formats/backup/place.ts";
 import { noRecordDigest } from "../../formats/backup/record.ts";
+import type { Silence } from "./replacement.ts";
 
 /** Identifies a segment by its content, because different nodes reuse the same segment numbers. */
 export function segmentName(headerMac: Uint8Array, bytes: number): string {
@@ -28,6 +29,8 @@ export class Timeline {
    * Writer epochs before this one have been deleted, although the newest base may still list them.
    */
   floor = 0;
+  /** A period without records that has not been searched for a replacement yet. */
+  silence: Silence | null = null;
 
   constructor(place: TimelinePlace) {
     this.place = place;

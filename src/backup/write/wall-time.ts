@@ -14,3 +14,8 @@ export function wallTimeOf({ cluster, node }: BackupReplica, machineMs: number):
   if (cluster === null) return machineMs;
   return Math.min(machineMs, Math.max(node.clock.nowMs(), machineMs - aheadMsMax));
 }
+
+/** The time at which this node was started, by its present clock. */
+export function startTimeOf({ node: { clock, startedMs } }: BackupReplica): number {
+  return clock.nowMs() - (clock.monotonicMs() - startedMs);
+}

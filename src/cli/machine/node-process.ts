@@ -11,7 +11,7 @@ import { startsLog } from "../../replica/api/machine-api.ts";
 import type { Host } from "./host.ts";
 import { Link, type NodeCalls, type SupervisorCalls } from "./link.ts";
 
-const endsMachine = /^(KEK_REVOKED|BACKUP_AHEAD|MACHINE_SUPERSEDED)$/;
+const endsMachine = /^(KEK_REVOKED|BACKUP_AHEAD|BACKUP_REPLACED|MACHINE_SUPERSEDED)$/;
 /** The operator who has just started the machine is waiting to hear of these. */
 const ofSettings =
   /^(KEK|CONFIG|ENCRYPTION|ACL_FILE|SERVER|JOIN|DATA_DIR_OF|RESTORE_SETTINGS)_|_TLS_|_LISTEN_/;

@@ -61,7 +61,7 @@ test("a promotion does not wait if the standby has seen the primary fall silent"
   await promoted.node.close();
 });
 
-test("a primary that returns after a promotion keeps its own data and backup", async () => {
+test("a primary that is forced to return after a promotion keeps its data and backup", async () => {
   const { objects, rig, disk, node, site } = await twoSites();
   objects.fault = () => "down";
   await node.run("incr", "n");
@@ -70,7 +70,8 @@ test("a primary that returns after a promotion keeps its own data and backup", a
   objects.fault = () => null;
   const promoted = await rig.open(site.disk);
   await count(promoted, 3);
-  const returned = await rig.open(disk);
+  await expect(rig.open(disk)).rejects.toThrow("BACKUP_REPLACED");
+  const returned = await rig.open(disk, { backupNewTimeline: true });
   await count(returned);
   await count(promoted);
   const sites = [returned, promoted];
