@@ -176,7 +176,7 @@ export class Machine {
     process.node = await openNode(options, {
       ...ports,
       disk: this.disk,
-      ...(destination && { destination }),
+      ...(destination && { destination, awaitsDestination: true }),
       host: this.name,
       build: builds(this.levelMax),
       cluster: await this.connect(process),
