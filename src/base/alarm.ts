@@ -121,6 +121,15 @@ const rows = {
     message: "this node cannot read the backup that another node is writing",
     remedy: "mount the same network directory on every machine, or use a bucket",
   },
+  "backup-replaced": {
+    severity: "critical",
+    area: "backup",
+    endedBy: "acknowledgement",
+    message: "a start was refused, because a restored copy may have replaced this database",
+    remedy:
+      "see docs/operations/second-site.md. A start that finds the copy stopped, or that has " +
+      "--backup-new-timeline, ends this alarm",
+  },
   "backup-restored-elsewhere": {
     severity: "warning",
     area: "backup",

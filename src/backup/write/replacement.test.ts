@@ -50,7 +50,13 @@ async function single() {
     await node.close();
     objects.fault = () => null;
   };
-  return { objects, original, timeline, start, cutPower, copyOf };
+  const startOffline = (): Promise<TestNode> => {
+    objects.fault = () => "down";
+    return first.open(disk).finally(() => {
+      objects.fault = () => null;
+    });
+  };
+  return { objects, original, timeline, start, startOffline, cutPower, copyOf };
 }
 
 test("replacement: a single node is refused, until the operator overrules that once", async () => {
@@ -68,6 +74,21 @@ test("replacement: a single node is refused, until the operator overrules that o
   await overruled.node.close();
   const next = await start();
   expect([eventsOf(overruled), eventsOf(next)]).toEqual([[], []]);
+});
+
+test("replacement: a refusal outlasts an outage of the destination, but not the copy", async () => {
+  const { original, timeline, start, cutPower, copyOf, startOffline } = await single();
+  await cutPower(original);
+  const copy = await copyOf(timeline);
+  await expect(start()).rejects.toThrow("BACKUP_REPLACED");
+  await expect(startOffline()).rejects.toThrow(/BACKUP_REPLACED.*an earlier start/);
+  await copy.node.close();
+  await pause(20_000);
+  const back = await start();
+  await back.node.close();
+  const offline = await startOffline();
+  expect(await offline.run("get", "n")).toBe("$1\r\n2\r\n");
+  await offline.node.close();
 });
 
 test("replacement: it counts after pruning, and after it has been restored in turn", async () => {

@@ -14,6 +14,7 @@
 import { StrongroomError } from "../../base/errors.ts";
 import { stoppable } from "../../base/retry.ts";
 import type { TimelineName } from "../../formats/backup/names.ts";
+import type { NodeSystem } from "../../replica/node-context.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 import { activityOf, describeTimeline } from "../read/authorship.ts";
 import { freshMsMax } from "./author.ts";
@@ -89,6 +90,26 @@ export async function replacedWhileDown(
   const toMs = startTimeOf(replica);
   const found = fromMs < toMs ? await findReplacement(reader, own, { fromMs, toMs }) : null;
   return found === null ? null : new StrongroomError("BACKUP_REPLACED", found);
+}
+
+/**
+ * Concludes the search of a start. Hazard: a refused node is often restarted in a loop, and would
+ * serve at the destination's first outage. The state directory therefore remembers the refusal.
+ * @param refusal - The result of `replacedWhileDown`; undefined if the destination has not answered.
+ * @throws BACKUP_REPLACED.
+ */
+export function requireNotReplaced(node: NodeSystem, refusal: StrongroomError | null | undefined) {
+  const { alarm, alarmCounts, options } = node;
+  if (refusal) {
+    alarm("backup-replaced", refusal);
+    throw refusal;
+  }
+  if (!alarmCounts.file.unacknowledged.has("backup-replaced")) return;
+  if (refusal === undefined && options.backupNewTimeline !== true) {
+    const detail = "an earlier start has found that, and the destination does not answer now";
+    throw new StrongroomError("BACKUP_REPLACED", detail);
+  }
+  alarmCounts.acknowledge("backup-replaced");
 }
 
 /** Gives the rest of an idle group, which may never have stopped, the time for its next record. */

@@ -24,7 +24,7 @@ import { readTimelineRow } from "../timeline-row.ts";
 import { freshMsMax, isRecovering, type OtherWriter, otherWriter } from "./author.ts";
 import { giveWayTo, stopIfLogRestored } from "./fence.ts";
 import { pollMs, watchMs } from "./old-timelines.ts";
-import { awaitNextRecord, replacedWhileDown } from "./replacement.ts";
+import { awaitNextRecord, replacedWhileDown, requireNotReplaced } from "./replacement.ts";
 import { type Successor, successorIn } from "./successor.ts";
 import { matchTimeline, otherTimelines } from "./timeline-match.ts";
 import { isUnreadable, type Reader, readHead } from "./writer-epochs.ts";
@@ -41,7 +41,6 @@ const waitBackoff = exponentialBackoff(500, 5000);
 /** Repeating the check would not change these errors. */
 const verdicts = [
   "BACKUP_AHEAD",
-  "BACKUP_REPLACED",
   "DESTINATION_DRIVER_MISSING",
   "DESTINATION_UNSUITABLE",
   "LOG_LOST",
@@ -170,6 +169,7 @@ async function requireSilence(node: NodeSystem, { head, about }: OtherWriter): P
 export async function requireOwnHead(replica: BackupReplica): Promise<boolean> {
   const { node } = replica;
   let other: OtherWriter | null = null;
+  let replaced: StrongroomError | null | undefined;
   const answers = await check(node, async (objects, signal) => {
     const reader = { objects, signal, primitives: node.primitives, keks: node.kekSet.keks };
     const askedMs = node.clock.nowMs();
@@ -180,12 +180,13 @@ export async function requireOwnHead(replica: BackupReplica): Promise<boolean> {
     if (typeof row === "object" && node.options.backupNewTimeline !== true) {
       const head = match.kind === "continue" ? match.head : null;
       const own = { group: groupOf(node), timeline: row.timeline };
-      const refusal = await replacedWhileDown(replica, reader, own, head);
-      if (refusal !== null) throw refusal;
+      replaced = await replacedWhileDown(replica, reader, own, head);
+      if (replaced !== null) return;
     }
     if (match.kind === "continue") other = await otherWriter(replica, reader, match.head, askedMs);
     await probe(node, objects, signal);
   });
+  if (node.destination !== null) requireNotReplaced(node, answers ? (replaced ?? null) : replaced);
   if (other !== null) await requireSilence(node, other);
   return answers;
 }
@@ -219,7 +220,8 @@ export async function requireCurrentLog(replica: BackupReplica): Promise<void> {
  */
 export async function requireNoSuccessor(replica: BackupReplica): Promise<void> {
   const { node } = replica;
-  if (node.destination === null || node.options.backupNewTimeline === true) return;
+  if (node.destination === null) return;
+  if (node.options.backupNewTimeline === true) return requireNotReplaced(node, null);
   const { machine, state } = replica;
   while (machine.midEntry && state.fault === null) {
     if (node.stopping()) throw new StrongroomError("NODE_STOPPING");
@@ -229,7 +231,7 @@ export async function requireNoSuccessor(replica: BackupReplica): Promise<void> 
   const row = state.fault === null ? readTimelineRow(replica) : "none";
   if (typeof row === "string") return;
   let successor: Successor | null = null;
-  let replaced: StrongroomError | null = null;
+  let replaced: StrongroomError | null | undefined;
   let isRecent = false;
   const look: Check = async (objects, signal) => {
     const reader = { objects, signal, primitives: node.primitives, keks: node.kekSet.keks };
@@ -241,15 +243,15 @@ export async function requireNoSuccessor(replica: BackupReplica): Promise<void> 
     successor = await successorIn(replica, reader, head);
     const own = head instanceof StrongroomError ? null : head;
     isRecent = own !== null && node.clock.nowMs() - own.content.timeMs < freshMsMax;
-    if (successor === null && !isRecovering(node))
-      replaced = await replacedWhileDown(replica, reader, name, own);
+    const mayBeReplaced = successor === null && !isRecovering(node);
+    replaced = mayBeReplaced ? await replacedWhileDown(replica, reader, name, own) : null;
   };
   await check(node, look);
-  if (replaced !== null && isRecent) {
+  if (replaced && isRecent) {
     await awaitNextRecord(replica);
     await check(node, look);
   }
-  if (replaced !== null) throw replaced;
+  requireNotReplaced(node, replaced);
   const reason = successor === null ? null : await giveWayTo(replica, successor, "starting");
   if (reason === null) return;
   if (reason.code !== "BACKUP_SUPERSEDED") throw reason;
