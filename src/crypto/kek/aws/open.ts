@@ -151,12 +151,13 @@ class AwsKms implements RemoteKms {
     const endpoint = this.#spec.endpoint ?? kmsEndpoint;
     this.#ignoresEndpoint = endpoint === null && genericEndpoint !== null;
     // The credential providers pass this to STS, whose requests would let a service use the key.
-    const sts = {
+    const clientConfig = {
       ignoreConfiguredEndpointUrls: true,
       ...(stsEndpoint && { endpoint: stsEndpoint }),
     };
+    const forProviders = { clientConfig };
     const client = new sdk.KMSClient({
-      ...{ clientConfig: sts },
+      ...forProviders,
       region,
       ignoreConfiguredEndpointUrls: true,
       ...uncachedFiles,
