@@ -57,7 +57,8 @@ const rows = {
     message: "an ACL command has ended an audit rule, so access to its keys is no longer recorded",
     remedy:
       "make your tool for ACL users leave the names that begin with audit: alone, and run " +
-      "`strongroom audit add` again. To end a rule on purpose, use `strongroom audit remove`",
+      "`strongroom audit add PATTERN` again. To end a rule on purpose, use `strongroom audit " +
+      "remove PATTERN`",
   },
   "backup-damaged": {
     severity: "critical",
