@@ -5,6 +5,7 @@
 // @module-tag virtual-time
 import { expect, onTestFinished, test, vi } from "vitest";
 import { until } from "../../platform/testing/wait.ts";
+import { ServerGroup } from "../../servers/net/testing/server-group.ts";
 import { indexedBytesMin, VectorArena } from "../../state/search/documents/field-values.ts";
 import { SearchIndex } from "../../state/search/index/search-index.ts";
 import { float32 } from "./testing/client.ts";
@@ -93,6 +94,22 @@ test.for([
   client.node.node.engine.settings.set("search-bytes-max", String(2 ** 30));
   expect(await client.keys("i", "last")).toEqual(["k"]);
   expect((await client.info("i")).hash_indexing_failures).toBe(0);
+});
+
+test("long texts: RESP3 replies warn for as long as a document is indexed in part", async () => {
+  const client = await (await ServerGroup.open()).clientWith(0, "hello 3");
+  await client.call(
+    `config set search-bytes-max ${searchBytesMax}; ft.create i schema a tag b tag`,
+  );
+  const text = "tag,".repeat(200_000);
+  const warnings = async (): Promise<number> =>
+    (await client.call("ft.search i * nocontent; ft.aggregate i *")).split("too large").length - 1;
+  await client.call(`hset k a ${text}`);
+  expect(await warnings()).toBe(0);
+  await client.call(`hset k b ${text}`);
+  expect(await warnings()).toBe(2);
+  await client.call("hdel k a");
+  expect(await warnings()).toBe(0);
 });
 
 test("long texts: a key that returns while its document is being removed is indexed", async () => {

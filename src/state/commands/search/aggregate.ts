@@ -151,7 +151,7 @@ export const ftAggregate = defineSearchCommand({
     const { request, addsScores } = parsed;
     const options = pipelineOptions(call, parsed);
     const handle = request.handleIn(call);
-    const view = handle.open();
+    const view = call.open(handle);
     const pipeline = call.withinTimeout(request.timeoutMs, () => {
       const query = request.compile(call, view.schema);
       const results = new QueryResults(view, query, addsScores ? request.scorer : null);
