@@ -4,6 +4,8 @@
 // @module-tag slow
 import { expect, onTestFinished, test } from "vitest";
 import { closeAll, leaderOf, TestCluster } from "../../cluster/testing/nodes.ts";
+import type { OpenKek } from "../../crypto/kek/kek-set.ts";
+import type { NodeDeps } from "../../node/open.ts";
 import { BackupRig, replicaOf, shipped } from "../../node/restore/testing/rig.ts";
 import type { TestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
@@ -41,7 +43,8 @@ function sites() {
 async function single() {
   const { objects, first, written, copyOf } = sites();
   let disk = new MemoryDisk();
-  const start = (options: Partial<NodeOptions> = {}) => written(first.open(disk, options));
+  const start = (options: Partial<NodeOptions> = {}, deps: NodeDeps = {}) =>
+    written(first.open(disk, options, deps));
   const original = await start();
   const { timeline } = statusOf(original);
   const cutPower = async ({ node }: TestNode): Promise<void> => {
@@ -56,7 +59,7 @@ async function single() {
       objects.fault = () => null;
     });
   };
-  return { objects, original, timeline, start, startOffline, cutPower, copyOf };
+  return { objects, first, original, timeline, start, startOffline, cutPower, copyOf };
 }
 
 test("replacement: a single node is refused, until the operator overrules that once", async () => {
@@ -74,6 +77,18 @@ test("replacement: a single node is refused, until the operator overrules that o
   await overruled.node.close();
   const next = await start();
   expect([eventsOf(overruled), eventsOf(next)]).toEqual([[], []]);
+});
+
+test("replacement: a node that waits for its key service is down", async () => {
+  const { first, original, timeline, start, cutPower, copyOf } = await single();
+  await cutPower(original);
+  const service = Promise.withResolvers<void>();
+  const openKek: NodeDeps["openKek"] = (...given) =>
+    service.promise.then(() => (first.deps.openKek as OpenKek)(...given));
+  const starting = start({}, { openKek });
+  await copyOf(timeline);
+  service.resolve();
+  await expect(starting).rejects.toThrow("BACKUP_REPLACED");
 });
 
 test("replacement: a refusal outlasts an outage of the destination, but not the copy", async () => {

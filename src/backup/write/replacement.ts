@@ -87,7 +87,8 @@ export async function replacedWhileDown(
 ): Promise<StrongroomError | null> {
   // An idle database writes records but no entries, and one without its destination the reverse.
   const fromMs = Math.max(replica.machine.timeMs, head?.content.timeMs ?? 0);
-  const toMs = startTimeOf(replica);
+  // The process may have begun long ago, and waited for its key service or its peers.
+  const toMs = replica.node.clock.nowMs();
   const found = fromMs < toMs ? await findReplacement(reader, own, { fromMs, toMs }) : null;
   return found === null ? null : new StrongroomError("BACKUP_REPLACED", found);
 }
