@@ -35,7 +35,11 @@ export class LocalCluster {
     this.folder = folder;
     const script = [join(root, "scripts/run.sh"), join(root, "scripts/cluster/main.ts")];
     const place = ["--data-dir", folder, "--port", String(port)];
-    const environment = { ...etcdEnvironment, STRONGROOM_FAILURE_TIMEOUT: timeout };
+    const environment = {
+      ...etcdEnvironment,
+      STRONGROOM_FAILURE_TIMEOUT: timeout,
+      STRONGROOM_ENABLE_DEBUG_COMMAND: "local",
+    };
     this.launcher = new Process(["sh", ...script, ...place, ...flags], { environment });
     launchers.push(this.launcher);
     logFolders.add(folder);
