@@ -15,6 +15,7 @@ import {
   isRiskier,
   loginGrant,
   passwordSetting,
+  permissionGrant,
   userSetting,
 } from "./grants.ts";
 import type { Rows } from "./rows.ts";
@@ -45,6 +46,8 @@ const byCommand = "command";
 const countRow = "revocation count";
 const numberedMax = 10_000;
 const forgetEvery = 1000;
+/** Prefix for the digest of a user's name. It exists once a command has changed the permissions. */
+const commandRows = "permissions by command ";
 /** Exists once a node has stored its parameters. Until then, a missing one is unknown. */
 const parametersRow = "parameters stored";
 const restoredRow = "was restored";
@@ -132,6 +135,14 @@ export class SettingHistory {
     return author.startsWith("file ") ? "other" : null;
   }
 
+  /** True if a command has ever changed the permissions of the line's user. */
+  hasCommandFor(line: User): boolean {
+    const wholeLine = this.rowOf([userSetting(line.name), String(line)], formerRevokedRows);
+    return [commandRows + this.digestOf(line.name), wholeLine].some((row) =>
+      this.rows.all.has(row),
+    );
+  }
+
   /** The settings of the users that have a line in the files of some node. */
   private get usersWithLines(): ReadonlySet<string> {
     const records = this.rowsWith(`${recordRows}users `).map(([, text]) => text);
@@ -157,6 +168,9 @@ export class SettingHistory {
     for (const { name, before, after } of users) {
       for (const grant of grantsBeyond(after, before.at(-1))) rows.push([this.rowOf(grant), ""]);
       const ended = before.flatMap((one) => grantsBeyond(one, after));
+      const [was, is] = [before.at(-1), after].map((one) => one && String(permissionGrant(one)));
+      if (after === null || (!isEdit && was !== is))
+        rows.push([commandRows + this.digestOf(name), after === null ? "" : "yes"]);
       // A file that has disabled the user must not be able to undo its deletion.
       if (after === null && !isEdit) ended.push(loginGrant(name, enabledState));
       // An edit that leaves the user in place comes from a line, which may not be recorded yet.
@@ -245,8 +259,8 @@ export class SettingHistory {
       ...[...this.rowsWith(revokedRows), ...last]
         .filter(([name]) => name.startsWith(revokedRows))
         .map(([name, text]): Row => [name, text.startsWith(byCommand) ? text : byCommand]),
-      ...[...last].filter(
-        ([name]) => name.startsWith(formerRevokedRows) || name === formerPasswordsRow,
+      ...[...last].filter(([name]) =>
+        [commandRows, formerRevokedRows, formerPasswordsRow].some((one) => name.startsWith(one)),
       ),
       ...ended.map((grant) => [this.rowOf(grant), byCommand] as const),
       [countRow, last.get(countRow) ?? ""],

@@ -28,7 +28,7 @@ export function laterChangeLines(changes: LaterChanges | undefined): string[] {
   const lines = Object.entries(labels)
     .filter(([kind]) => names[kind].length > 0)
     .map(([kind, label]) => `  ${label}: ${shortened(names[kind]).join(", ")}`);
-  if (changes?.revokedPasswords.includes("default"))
+  if (changes?.revokedPasswords.includes("default") && !changes.disabledUsers.includes("default"))
     lines.push("  To log in as default, set a new requirepass, or a new password in its line.");
   if (changes && [...changes.disabledUsers, ...changes.narrowedUsers].includes("default"))
     lines.push("  If no user can administer it, see docs/operations/restore.md#later-revocations.");

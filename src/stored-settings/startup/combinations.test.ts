@@ -52,7 +52,8 @@ async function differences(subject: Subject, orders: number[][], depth: number) 
         for (const order of length === 0 ? orders.slice(0, 1) : orders) {
           const after = await deploy(from, value, order);
           const story = `${history}${order.join("")}: ${value}; `;
-          if (after.value !== (await fresh(value)).value) found.push(story);
+          const isComplete = order.length === orders[0].length;
+          if (isComplete && after.value !== (await fresh(value)).value) found.push(story);
           next.getOrInsert(after, story);
         }
     level = next;
@@ -66,6 +67,8 @@ const groups = {
     [0, 1],
     [1, 0],
   ],
+  // A deployment may also stop after its first node.
+  "1 or 2": [[0, 1], [1, 0], [0], [1]],
 };
 
 test.for([
@@ -75,8 +78,10 @@ test.for([
   ["requirepass", "config", 2, passwords, defaults, sized(3, 4)],
   ["acl-pubsub-default", "acl", 1, channels, apps, sized(3, 4)],
   ["acl-pubsub-default", "acl", 2, channels, apps, sized(3, 4)],
+  ["acl-pubsub-default", "acl", "1 or 2", channels.slice(0, 2), apps.slice(0, 2), sized(5, 6)],
+  ["requirepass", "acl", "1 or 2", passwords.slice(0, 2), defaults, sized(4, 5)],
 ] as const)(
-  "combinations: %s beside a line in the %s file is in effect on %d node(s)",
+  "combinations: %s beside a line in the %s file is in effect on %s node(s)",
   { timeout: sized(300_000, 3_600_000) },
   async ([, place, size, options, lines, depth]) => {
     const subject = subjectOf(place, [...options], [...lines]);

@@ -8,12 +8,13 @@
 import { permitsMore } from "../../state/acl/compare.ts";
 import { selectorRules } from "../../state/acl/describe.ts";
 import { parseFile } from "../../state/acl/file.ts";
-import { User } from "../../state/acl/user.ts";
+import { defaultName, User } from "../../state/acl/user.ts";
 import {
   credentialsOf,
   enabledState,
   grantsBeyond,
   loginGrant,
+  passwordSetting,
   permissionGrant,
   userSetting,
   withCredentials,
@@ -115,10 +116,18 @@ export function afterEdit(
 }
 
 /**
- * An edit of `acl-pubsub-default` changes only the channels that the line leaves open to it.
+ * An edit of `acl-pubsub-default` is an edit of the permissions in each line that it affects. If a
+ * command has changed those, or if they are withheld, it changes only the channels.
  * @param former - The line as it was read before that edit.
  */
 export function afterChannelsEdit(users: UserDirectory, former: User, line: User, stored: User) {
+  const isAffected = String(permissionGrant(former)) !== String(permissionGrant(line));
+  const isKept = users.history.hasCommandFor(former) || hasRevokedPermissions(users, line, stored);
+  if (isAffected && !isKept) {
+    const edited = withCredentials(line, credentialsOf(stored));
+    edited.change(stored.enabled ? "on" : "off");
+    return edited;
+  }
   const user = stored.copy({ openChannels: false });
   const wanted = [line.root, ...line.selectors];
   for (const [n, was] of [former.root, ...former.selectors].entries()) {
@@ -145,4 +154,19 @@ export function afterPasswordRemoval(
   const wasListed = (one: string): boolean => users.history.digestOf(one) === removed;
   const credentials = credentialsAfter(users, line, stored, { wasListed, addsNone: false });
   return withCredentials(stored, credentials);
+}
+
+/**
+ * Beside `requirepass`, the line of "default" needs no password. If it has none that works, these
+ * are the passwords that have been removed from it.
+ */
+export function droppedPasswords(users: UserDirectory, line: User | undefined): string[] {
+  const { history } = users;
+  const { passwords, digests } = users.storedDefault();
+  if (line?.passwords.some((one) => digests.has(one))) return [];
+  const listed = new Set(
+    history.record("users")?.options.get(userSetting(defaultName))?.split(" "),
+  );
+  listed.delete(history.record("password")?.options.get(passwordSetting) ?? "");
+  return passwords.filter((one) => listed.has(history.digestOf(one)));
 }

@@ -18,7 +18,13 @@ import { isAuditRule } from "../../state/acl/audit-rules.ts";
 import { defaultName, User } from "../../state/acl/user.ts";
 import { credentialsOf, loginGrant, passwordSetting, userSetting } from "../grants.ts";
 import type { OptionRecord, OptionSet } from "../history.ts";
-import { afterChannelsEdit, afterEdit, afterPasswordRemoval, isWithheld } from "./lines.ts";
+import {
+  afterChannelsEdit,
+  afterEdit,
+  afterPasswordRemoval,
+  droppedPasswords,
+  isWithheld,
+} from "./lines.ts";
 import type { StartingNode, StoredParameter } from "./node.ts";
 import {
   type LineOffer,
@@ -48,7 +54,7 @@ export interface Decision extends Offer {
 /** What the options are compared with, or else which side wins. */
 type Base = OptionRecord | "stored" | "startup" | "ask";
 
-/** The value of `acl-pubsub-default` after the start, and whether this node has edited it. */
+/** The `acl-pubsub-default` of this node's configuration, and whether it has been edited. */
 interface Channels {
   readonly isOpen: boolean;
   readonly isEdit: boolean;
@@ -94,15 +100,15 @@ export class StartupPlan {
     return this.options.password !== undefined && !this.options.passwordYields;
   }
 
-  /** Each node compares with its own record, because only one may be able to undo the edit. */
+  /** A line means what the files beside it say, so that one node can take back its whole edit. */
   private channelsOf(parameters: readonly Decision[]): Channels {
     const { history } = this.users;
     const name = "acl-pubsub-default";
     const open = "allchannels";
     const decision = parameters.find((one) => one.name === name);
-    const isOpen = decision?.after === open;
+    const isOpen = decision?.wanted() === open;
     const record = this.node.isJoining ? null : history.record("parameters");
-    if (record === null || decision?.after !== decision?.wanted()) return { isOpen, isEdit: false };
+    if (record === null) return { isOpen, isEdit: false };
     const wasOpen = record.options.get(name) === history.digestOf(open);
     return { isOpen, isEdit: decision !== undefined && isOpen !== wasOpen };
   }
@@ -151,9 +157,8 @@ export class StartupPlan {
   }
 
   /** True if only a command could make a password in the line of "default" work. */
-  private hasUselessLine(lines: readonly LineOffer[]): boolean {
+  private isUselessLine(line: User | undefined): boolean {
     const { users } = this;
-    const line = lines.find(({ name }) => name === userSetting(defaultName))?.readAs(false);
     const isUseless = (one: string): boolean =>
       isWithheld(users, users.storedDefault(), one) &&
       users.history.revokingFile(loginGrant(defaultName, one)) === null;
@@ -161,10 +166,13 @@ export class StartupPlan {
   }
 
   private ofPassword(password: string, lines: readonly LineOffer[]): Decision {
-    const { passwordYields = false } = this.options;
+    const { passwordYields = false, file } = this.options;
+    const line = lines.find(({ name }) => name === userSetting(defaultName))?.readAs(false);
     const offer = passwordOffer(this.users, password, passwordYields);
-    const yields = passwordYields && !this.hasUselessLine(lines);
-    const base = yields ? "stored" : this.baseOfDefault("password");
+    const yields = passwordYields && !this.isUselessLine(line);
+    const takesOver =
+      file !== undefined && !this.node.isJoining && droppedPasswords(this.users, line).length > 0;
+    const base = yields ? "stored" : takesOver ? nothing : this.baseOfDefault("password");
     const edit = (): string => (offer.isRevoked() ? offer.stored() : password);
     return this.judged("password", offer, base, edit);
   }

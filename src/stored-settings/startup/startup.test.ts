@@ -269,6 +269,46 @@ test.each([
   expect(accepted(node, "a", "any")).toBe(logins);
 });
 
+async function load(lines: string[]): Promise<void> {
+  const text = fileOf(lines);
+  await loadUsers(users, parseFile("", text, users.options, users.host.sha256).users, text, true);
+}
+
+const templates = ["other on", "default on nopass", "default on", "default on >a"];
+
+test.each(templates.flatMap((line) => [[line, "start"] as const, [line, "load"] as const]))(
+  "ACL file: beside requirepass, a saved password is gone after the file %j and a %s",
+  async (line, how) => {
+    const configuration = { password: "a", users: [line] };
+    const read = () => (how === "load" ? load([line]) : start(configuration));
+    await start(configuration);
+    await users.set("default", [">extra"]);
+    await start(configuration);
+    expect(accepted(node, "a", "extra", "any")).toBe("a,extra");
+    await save(`default ${users.default}`);
+    await read();
+    expect(accepted(node, "a", "extra", "any")).toBe("a");
+  },
+);
+
+test.each([...templates, "default on >c"])(
+  "ACL file: requirepass takes over from a loaded password after the file %j",
+  async (line) => {
+    await start({ password: "a", users: [line] });
+    await load(["default on >loaded"]);
+    await start({ password: "a", users: [line] });
+    expect(accepted(node, "a", "c", "loaded")).toBe("a");
+  },
+);
+
+test("ACL file: a revoked requirepass does not take over from a saved password", async () => {
+  await start({ password: "a", users: [] });
+  await configSet(node, "requirepass", "b");
+  await save(`default ${users.default}`);
+  expect(await start({ password: "a", users: [] })).toEqual(["requirepass"]);
+  expect(accepted(node, "a", "b")).toBe("b");
+});
+
 test("ACL file: one that is reverted after ACL LOAD is an edit", async () => {
   await start({ users: ["app on >x"] });
   const text = fileOf(["app on >y", "guest on >x"]);
@@ -445,6 +485,8 @@ test.each([
   ["open -get closed open", "&* -@all -get"],
   ["open resetchannels closed open", "resetchannels -@all +get"],
   ["closed &news open closed", "resetchannels &news -@all +get"],
+  ["open closed +del open", "&* -@all +get +del"],
+  ["closed +del -get open", "&* -@all +del -get"],
   ["closed &* closed", "&* -@all +get"],
 ])("acl-pubsub-default: %s leaves a line's user with %s", async (steps, expected) => {
   const values: Record<string, string> = { open: "allchannels", closed: "resetchannels" };
