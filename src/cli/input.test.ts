@@ -37,7 +37,7 @@ test("input: every flag with one value refuses a second one, and an empty one", 
   for (const { command, option } of flags) {
     const give = (value: string) => () =>
       (command as unknown as EventEmitter).emit(`option:${option.name()}`, value);
-    expect(give(""), option.flags).toThrow();
+    if (option.long !== "--prefix") expect(give(""), option.flags).toThrow();
     if (option.parseArg !== undefined || option.variadic) continue;
     give("a")();
     expect(give("b"), option.flags).toThrow("given twice");
@@ -47,6 +47,7 @@ test("input: every flag with one value refuses a second one, and an empty one", 
 test.for([
   ["erase --prefix a: --url '' --token-file t", "--url: must not be empty"],
   ["erase --prefix a: --token-file t", "--url: is missing"],
+  ["erase --prefix ''", "--prefix: must not be empty"],
   ["erase --prefix --wait", "followed by --wait"],
   ["cluster failover ''", "<node>: must not be empty"],
   ['keygen --out "k"', "quotes"],
@@ -57,6 +58,8 @@ test.for([
   ["erase --data-dir d --data-dir d", { dataDir: "d" }],
   ["serve --maxclients 1 --maxclients 2", { maxclients: "2" }],
   ["erase certificate latest --data-dir ~/d --out ~/c", { dataDir: "/ada/d", out: "/ada/c" }],
+  ["backup restore-keys --prefix ''", { prefix: [""] }],
+  ["queues list --prefix ''", { prefix: "" }],
   ["backup get '' --db 2", { db: "2" }],
 ] as const)("input: `%s` is accepted", ([line, options]) => {
   expect(parsed(line)).toMatchObject(options);

@@ -15,6 +15,8 @@ import { invalid, isPathName, parseSetting } from "./settings/parse.ts";
 
 /** The arguments that are data, so that they may be empty. */
 const dataArguments = ["command", "key", "keys"];
+/** The commands in which an empty `--prefix` selects everything. `erase` refuses it. */
+const selectsAll = ["restore-keys", "list"];
 /** Other commands have flags with the names of other settings, such as `--port` and `--group`. */
 const sharedSettings = ["data-dir", "state-dir", "config", "kek", "audit-log"];
 /** By the last word of the command. */
@@ -33,10 +35,11 @@ export function guardFlags(command: Command): void {
   for (const option of valueFlagsOf(command)) {
     const flag = option.long ?? (option.short as string);
     const isRepeatable = option.variadic || option.parseArg === collect;
+    const mayBeEmpty = flag === "--prefix" && selectsAll.includes(command.name());
     let before: string | undefined;
     // Commander's own listener has already been added, and stores the value.
     command.on(`option:${option.name()}`, (value: string) => {
-      if (value === "") throw invalid(flag, "must not be empty");
+      if (value === "" && !mayBeEmpty) throw invalid(flag, "must not be empty");
       if (command.options.some(({ long }) => long === value))
         throw invalid(flag, `needs a value, but is followed by ${value}`);
       if (!isRepeatable && (before ?? value) !== value)

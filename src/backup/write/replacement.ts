@@ -96,7 +96,7 @@ export async function replacedWhileDown(
 /**
  * Concludes the search of a start. Hazard: a refused node is often restarted in a loop, and would
  * serve at the destination's first outage. The state directory therefore remembers the refusal.
- * @param refusal - The result of `replacedWhileDown`; undefined if the destination has not answered.
+ * @param refusal - From `replacedWhileDown`; undefined if the destination has not answered.
  * @throws BACKUP_REPLACED.
  */
 export function requireNotReplaced(node: NodeSystem, refusal: StrongroomError | null | undefined) {

@@ -159,8 +159,8 @@ export const importErrors = {
     what: "an import into this database has not finished, so its data is not final",
     kept: "the command was not executed",
     todo:
-      "complete `strongroom import` with --finish, or with --without-source if the source is " +
-      "gone. To try out reads before that, send READONLY",
+      "repeat `strongroom import`, with --finish if its source is a running server, or with " +
+      "--without-source if the source is gone. To try out reads before that, send READONLY",
   },
   IMPORT_SOURCE_CHANGES: {
     retryable: true,

@@ -291,8 +291,8 @@ function importRisks({ isImporting }: RiskFacts): Found {
         "an import has not finished, so keys may be missing, and they neither expire nor are " +
         "evicted. Unless the import merges, applications get LOADING",
       todo:
-        "repeat `strongroom import` with --finish. If the source is gone, or applications " +
-        "already use this database, use --without-source instead",
+        "repeat `strongroom import`, with --finish if its source is a running server. If the " +
+        "source is gone, or applications already use this database, use --without-source instead",
     },
   ];
 }
