@@ -149,3 +149,17 @@ test.for(["t:*", " t:", "t:\r", "\ufefft:", "--now", '"t:"'])(
     await expect(db.erase("fine:", text)).rejects.toThrow(/ERASE_REFUSED.*prefix 2 /);
   },
 );
+
+test.each([
+  [true, "rejected"],
+  [false, "fulfilled"],
+])("import: while one is unfinished (exclusive: %s), a read is %s", async (isExclusive, status) => {
+  const { db, run } = await opened();
+  const record = JSON.stringify({ owner: "o", position: 0, phase: "loading", isExclusive });
+  await run(`SET strongroom:import ${record}`);
+  const [read] = await Promise.allSettled([run("GET k")]);
+  expect(read).toMatchObject({ status });
+  if (read.status === "rejected") expect(read.reason.message).toMatch(/^LOADING/);
+  expect(await run("DBSIZE")).toEqual([1]);
+  await db.close();
+});
