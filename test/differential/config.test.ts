@@ -16,7 +16,8 @@ let ours: RawClient;
 
 beforeAll(async () => {
   const engine = new QuickEngine();
-  listening = await serveRedis({ port: 0, engine, commands, report: console.error });
+  const options = { port: 0, "enable-debug-command": "local" } as const;
+  listening = await serveRedis({ ...options, engine, commands, report: console.error });
   ours = await RawClient.open(listening.port);
 });
 

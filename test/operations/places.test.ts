@@ -44,7 +44,7 @@ test("places: every command refuses an unusable data directory", async () => {
   writeFileSync(file, "");
   const inside = join(file, "data");
   const clear = ["--encryption", "off", "--admin-port", "0", "--data-dir"];
-  expectRefused(await run("serve", ...clear, file), join(file, "lock"), "ENOTDIR");
+  expectRefused(await run("serve", ...clear, file), join(file, "log"), "ENOTDIR");
   expectRefused(await run("serve", ...clear, inside), inside, "ENOTDIR");
   expectRefused(await run("verify", "--data-dir", file), file, "ENOTDIR");
   const status = await run("status", "--data-dir", file);

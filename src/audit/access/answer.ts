@@ -58,9 +58,9 @@ const isFault = {
 } as const;
 
 const neverRecorded =
-  "The audit log never records SQS messages, PUBLISH, expiry, eviction, or commands that work on " +
-  "files, such as import, export and restore. A blocked command, or a subscription in the " +
-  "library, is recorded only when it begins.";
+  "The audit log never records PUBLISH, expiry, eviction, or commands that work on files, such " +
+  "as import, export and restore. A blocked command, or a subscription in the library, is " +
+  "recorded only when it begins.";
 
 const iso = (ms: number): string => new Date(ms).toISOString();
 const during = ({ fromMs, toMs }: Period): string => `From ${iso(fromMs)} to ${iso(toMs)}`;

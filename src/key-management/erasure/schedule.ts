@@ -21,8 +21,7 @@ const stepsMs = 1000;
 export function periodMs(replica: ErasureReplica): number {
   const { eraseWithinMs = Number.POSITIVE_INFINITY } = policiesOf(replica);
   const leftMs = eraseWithinMs - (replica.backup?.keepMs ?? 0);
-  // An inherited value may contradict an option. The nodes then still meet the deadline, and the
-  // backups that miss it raise the alarm.
+  // Despite a `retentionConflict`, the nodes themselves meet the deadline.
   return (leftMs >= 2 * stepsMs ? leftMs : eraseWithinMs) / 2;
 }
 
@@ -45,6 +44,13 @@ export function deadlineError(
   const kept = keepMs === 0 ? "" : ` more than --backup-keep, which is ${formatDuration(keepMs)}`;
   const detail = `a store of ${Math.ceil(storeBytes / 2 ** 20)} MiB needs at least ${least}${kept}`;
   return new StrongroomError("ERASE_DEADLINE_SHORT", detail);
+}
+
+/** A start refuses options that contradict each other, but not an option and a stored value. */
+export function retentionConflict(replica: ErasureReplica): StrongroomError | null {
+  const { eraseWithinMs } = policiesOf(replica);
+  if (eraseWithinMs === undefined) return null;
+  return deadlineError({ ...replica.node.options, eraseWithinMs }, replica.backup?.keepMs ?? 0, 0);
 }
 
 /** @throws ERASE_REFUSED, because destroying keys cannot erase data that was never encrypted. */

@@ -40,7 +40,7 @@ import { confirmDeletions, deleteKeys } from "./deletion.ts";
 import type { ErasureReplica } from "./erasure-replica.ts";
 import { cleanEtcd, isEtcdCleaningDue } from "./own-etcd.ts";
 import { erasureStep } from "./peers.ts";
-import { isCycleDue, nextCycleMs } from "./schedule.ts";
+import { isCycleDue, nextCycleMs, retentionConflict } from "./schedule.ts";
 import { summaryOf } from "./summary.ts";
 import { changeRows } from "./writes.ts";
 
@@ -138,5 +138,10 @@ function addDeadlineJobs(replica: ErasureReplica, scope: JobScope): void {
   jobs.add("erasure-deadline", scope, { alarm: "erasure-late", isDue: isLate }, async () => {
     const { cycle, step } = summaryOf(replica);
     throw new StrongroomError("ERASE_BLOCKED", `cycle ${cycle}, step ${step}`);
+  });
+  const isDue = (): boolean => retentionConflict(replica) !== null;
+  jobs.add("erasure-retention", scope, { alarm: "erasure-late", isDue }, async () => {
+    const conflict = retentionConflict(replica);
+    if (conflict !== null) throw conflict;
   });
 }

@@ -51,6 +51,21 @@ test("inheritance: the restored node prunes, erases and rotates by them", async 
   await until(() => control.active("log")?.id !== key?.id);
 });
 
+test.each([
+  [90, /erasure-late.*ERASE_DEADLINE_SHORT/],
+  [50, /^$/],
+])(
+  "inheritance: a deadline of 60d beside backup-keep %id has the alarms %s",
+  async (days, text) => {
+    const rig = new BackupRig(new MemoryObjects());
+    await run(rig, new MemoryDisk(), given);
+    const copy = await rig.open(await rig.restore(), { backupKeepMs: days * dayMs });
+    onTestFinished(() => copy.node.close());
+    await pause(5000);
+    expect(copy.alarms.splice(0).join()).toMatch(text);
+  },
+);
+
 test("inheritance: an option that was removed from the original is not inherited", async () => {
   const rig = new BackupRig(new MemoryObjects());
   const disk = new MemoryDisk();
