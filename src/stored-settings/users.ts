@@ -78,6 +78,8 @@ export interface Update {
 }
 
 export class UserDirectory {
+  /** The SHA-256 of this node's `requirepass`, as its configuration was last read or written. */
+  startPassword: string | undefined;
   readonly options: { openChannels: boolean } & UserOptions = { openChannels: false };
   /** All replicated rows, including those that are not users. */
   readonly rows: Rows;

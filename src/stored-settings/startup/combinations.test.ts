@@ -26,7 +26,7 @@ function subjectOf(place: keyof Files, options: string[], lines: string[]): Subj
 }
 
 const passwords = ["", "requirepass a", "requirepass b"];
-const defaults = ["", ">a", ">c"].map((rule) => rule && `default on ${rule} ~* &* +@all`);
+const defaults = ["", ">a", ">a >c", ">c"].map((rule) => rule && `default on ${rule} ~* &* +@all`);
 const channels = ["", "acl-pubsub-default allchannels", "acl-pubsub-default resetchannels"];
 const apps = ["+get", "+get +del", "+get (+set)", "&news +get"].map((one) => `app on >p ${one}`);
 

@@ -220,3 +220,14 @@ test.each(["012", "102", "210"])("rollback over two versions, in the order %s", 
   expect(await everywhere((node) => accepted(node, "app p1", "app p2"))).toBe("app p1");
   expect(String(nodes[0].node.engine.users.get("app"))).toMatch(/~\* .*\+@all/);
 });
+
+test("group options: closing the channels returns nothing that another file has revoked", async () => {
+  const wide = ["app on >x +get +set"];
+  const parameters = { "acl-pubsub-default": "allchannels" };
+  for (const node of nodes) await startWith(node, { users: wide, parameters });
+  await startWith(nodes[0], { users: ["app on >x +get"], parameters });
+  await inStep(nodes);
+  await startWith(nodes[1], { users: wide });
+  const rules = await everywhere(({ node }) => String(node.engine.users.get("app")));
+  expect(rules).toMatch(/ resetchannels -@all \+get$/);
+});

@@ -117,12 +117,17 @@ export function afterEdit(
 
 /**
  * An edit of `acl-pubsub-default` is an edit of the permissions in each line that it affects. If a
- * command has changed those, or if they are withheld, it changes only the channels.
+ * command has changed those, or if they have been revoked, it changes only the channels.
  * @param former - The line as it was read before that edit.
  */
 export function afterChannelsEdit(users: UserDirectory, former: User, line: User, stored: User) {
   const isAffected = String(permissionGrant(former)) !== String(permissionGrant(line));
-  const isKept = users.history.hasCommandFor(former) || hasRevokedPermissions(users, line, stored);
+  const { history } = users;
+  const isRollback = history.revokingFile(permissionGrant(line)) === "own";
+  const isKept =
+    history.hasCommandFor(former) ||
+    hasRevokedPermissions(users, line, stored) ||
+    (hasRevokedPermissions(users, former, stored) && !isRollback);
   if (isAffected && !isKept) {
     const edited = withCredentials(line, credentialsOf(stored));
     edited.change(stored.enabled ? "on" : "off");
@@ -157,16 +162,16 @@ export function afterPasswordRemoval(
 }
 
 /**
- * Beside `requirepass`, the line of "default" needs no password. If it has none that works, these
- * are the passwords that have been removed from it.
+ * True if a working password other than `requirepass` has been removed from the line of "default",
+ * and the line has no other one that works. `requirepass` then takes over.
  */
-export function droppedPasswords(users: UserDirectory, line: User | undefined): string[] {
+export function hasLostPassword(users: UserDirectory, line: User | undefined): boolean {
   const { history } = users;
   const { passwords, digests } = users.storedDefault();
-  if (line?.passwords.some((one) => digests.has(one))) return [];
+  if (line?.passwords.some((one) => digests.has(one))) return false;
   const listed = new Set(
     history.record("users")?.options.get(userSetting(defaultName))?.split(" "),
   );
   listed.delete(history.record("password")?.options.get(passwordSetting) ?? "");
-  return passwords.filter((one) => listed.has(history.digestOf(one)));
+  return passwords.some((one) => listed.has(history.digestOf(one)));
 }

@@ -22,7 +22,7 @@ import {
   afterChannelsEdit,
   afterEdit,
   afterPasswordRemoval,
-  droppedPasswords,
+  hasLostPassword,
   isWithheld,
 } from "./lines.ts";
 import type { StartingNode, StoredParameter } from "./node.ts";
@@ -171,7 +171,7 @@ export class StartupPlan {
     const offer = passwordOffer(this.users, password, passwordYields);
     const yields = passwordYields && !this.isUselessLine(line);
     const takesOver =
-      file !== undefined && !this.node.isJoining && droppedPasswords(this.users, line).length > 0;
+      file !== undefined && !this.node.isJoining && hasLostPassword(this.users, line);
     const base = yields ? "stored" : takesOver ? nothing : this.baseOfDefault("password");
     const edit = (): string => (offer.isRevoked() ? offer.stored() : password);
     return this.judged("password", offer, base, edit);
@@ -206,8 +206,11 @@ export class StartupPlan {
         ? credentialsOf(stored).map(digestOf)
         : base.options.get(offer.name)?.split(" "),
     );
-    const wasListed = (one: string): boolean => former.has(digestOf(one));
-    const edit = { wasListed, addsNone: this.hasPassword && name === defaultName };
+    const addsNone = this.hasPassword && name === defaultName;
+    // A password that `requirepass` still gives is not the line's to remove.
+    const wasListed = (one: string): boolean =>
+      former.has(digestOf(one)) && !(addsNone && one === this.options.password);
+    const edit = { wasListed, addsNone };
     const removed = closes ? this.removedPassword : undefined;
     const follow = (rules: string): string => {
       if (rules === "" || !(channels.isEdit || removed)) return rules;

@@ -263,15 +263,14 @@ test.each([
   [false, "a,any"],
 ])("ACL file: with requirepass (%s), loading nopass admits %s", async (hasPassword, logins) => {
   await start({ password: "a" });
-  const text = fileOf(["default on nopass +@all"]);
-  const found = parseFile("", text, users.options, users.host.sha256).users;
-  await loadUsers(users, found, text, hasPassword);
+  if (!hasPassword) await start({});
+  await load(["default on nopass +@all"]);
   expect(accepted(node, "a", "any")).toBe(logins);
 });
 
 async function load(lines: string[]): Promise<void> {
   const text = fileOf(lines);
-  await loadUsers(users, parseFile("", text, users.options, users.host.sha256).users, text, true);
+  await loadUsers(users, parseFile("", text, users.options, users.host.sha256).users, text);
 }
 
 const templates = ["other on", "default on nopass", "default on", "default on >a"];
@@ -301,12 +300,31 @@ test.each([...templates, "default on >c"])(
   },
 );
 
+test("ACL file: requirepass takes over from a loaded password at the next ACL LOAD", async () => {
+  await start({ password: "a", users: [] });
+  await load(["default on >loaded"]);
+  await load([]);
+  expect(accepted(node, "a", "loaded")).toBe("a");
+});
+
+test("ACL file: beside requirepass, loading a line without nopass closes the database", async () => {
+  await start({ password: "a", users: [] });
+  await users.set("default", ["nopass"]);
+  await save(`default ${users.default}`);
+  await load(["default on +@all"]);
+  expect(users.isOpen).toBe(false);
+});
+
 test("ACL file: a revoked requirepass does not take over from a saved password", async () => {
   await start({ password: "a", users: [] });
   await configSet(node, "requirepass", "b");
   await save(`default ${users.default}`);
   expect(await start({ password: "a", users: [] })).toEqual(["requirepass"]);
   expect(accepted(node, "a", "b")).toBe("b");
+  await save(`default ${users.default}`);
+  await users.set("default", [">extra"]);
+  await load([]);
+  expect(accepted(node, "a", "b", "extra")).toBe("b,extra");
 });
 
 test("ACL file: one that is reverted after ACL LOAD is an edit", async () => {

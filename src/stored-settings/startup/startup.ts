@@ -80,6 +80,7 @@ export class StartupSettings {
     this.hooks = hooks;
     this.decisions = decideStart(node, options);
     this.current = this.decisions;
+    node.users.startPassword = options.password;
   }
 
   private get users() {
@@ -132,6 +133,7 @@ export class StartupSettings {
   /** Tells `ignored` what the configuration contains now. It changes no setting. */
   reread(options: StartupOptions): void {
     this.current = new StartupPlan(this.node, options).decide();
+    this.users.startPassword = options.password;
   }
 
   /**

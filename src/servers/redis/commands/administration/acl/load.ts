@@ -31,12 +31,7 @@ export const load = command({
     const found = parseFile(file.path, text, users.options, host.sha256);
     if (found.errors.length > 0)
       throw new CommandError(`ERR ${[...found.errors, unchanged].join(" ")}`);
-    const changes = await loadUsers(
-      users,
-      found.users,
-      text,
-      server.settings.rewriter.hasStartPassword,
-    );
+    const changes = await loadUsers(users, found.users, text);
     audit?.about(changes.map(subjectOfChange));
     const isDeleted = users.get(client.session.user.name) === undefined;
     if (!isDeleted) await awaitFollowers(server);
