@@ -18,7 +18,8 @@ let ours: Listening;
 beforeAll(async () => {
   redis = await startRedis();
   const engine = new QuickEngine();
-  ours = await serveRedis({ port: 0, engine, commands, report: (error) => console.error(error) });
+  const options = { port: 0, "enable-debug-command": "local" } as const;
+  ours = await serveRedis({ ...options, engine, commands, report: console.error });
 });
 
 afterAll(async () => {
