@@ -9,13 +9,14 @@ import { credentialsOf, passwordSetting, withCredentials } from "../grants.ts";
 import type { UserChange, UserDirectory } from "../users.ts";
 import { hasLostPassword, isWithheld, lineOptions } from "./lines.ts";
 
-/** Beside `requirepass`, a line without passwords does not open "default". */
+/** Beside `requirepass`, a line without passwords neither opens "default" nor locks it. */
 function defaultBeside(users: UserDirectory, password: string, line: User | undefined) {
   if (line !== undefined && line.passwords.length > 0) return line;
   const present = users.default;
-  if (hasLostPassword(users, line) && !isWithheld(users, present, password))
+  const closes = present.nopass && line?.nopass === false;
+  if (closes || (hasLostPassword(users, line) && !isWithheld(users, present, password)))
     return withCredentials(line ?? present, [password]);
-  return line?.nopass ? withCredentials(line, credentialsOf(present)) : line;
+  return line && withCredentials(line, credentialsOf(present));
 }
 
 /**

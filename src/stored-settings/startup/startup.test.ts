@@ -312,8 +312,20 @@ test("ACL file: beside requirepass, loading a line without nopass closes the dat
   await users.set("default", ["nopass"]);
   await save(`default ${users.default}`);
   await load(["default on +@all"]);
-  expect(users.isOpen).toBe(false);
+  expect(accepted(node, "a", "any")).toBe("a");
 });
+
+test.each([...templates, "default off"])(
+  "ACL file: requirepass outlasts loading %j, and the file's return",
+  async (line) => {
+    const configuration = { password: "a", users: ["default on >a"] };
+    await start(configuration);
+    await load([line]);
+    expect(users.default.passwords).toEqual([digestOf("a")]);
+    await start(configuration);
+    expect(accepted(node, "a", "any")).toBe("a");
+  },
+);
 
 test("ACL file: a revoked requirepass does not take over from a saved password", async () => {
   await start({ password: "a", users: [] });
