@@ -16,8 +16,8 @@ let ours: RawClient;
 
 beforeAll(async () => {
   const engine = new QuickEngine();
-  const options = { port: 0, "enable-debug-command": "local" } as const;
-  listening = await serveRedis({ ...options, engine, commands, report: console.error });
+  const settings = { "enable-debug-command": "local" } as const;
+  listening = await serveRedis({ port: 0, engine, commands, settings, report: console.error });
   ours = await RawClient.open(listening.port);
 });
 

@@ -18,8 +18,8 @@ let ours: Listening;
 beforeAll(async () => {
   redis = await startRedis();
   const engine = new QuickEngine();
-  const options = { port: 0, "enable-debug-command": "local" } as const;
-  ours = await serveRedis({ ...options, engine, commands, report: console.error });
+  const settings = { "enable-debug-command": "local" } as const;
+  ours = await serveRedis({ port: 0, engine, commands, settings, report: console.error });
 });
 
 afterAll(async () => {
