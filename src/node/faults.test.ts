@@ -76,7 +76,7 @@ test("faults: a corrupted record fails only its own reads; SCAN finds the other 
     const found = await node.run("scan", "0", "count", "1000");
     expect(found.match(/\r\nk\d+/g)).toHaveLength(20);
     expect(found).not.toContain("bad");
-    expect(await node.run("keys", "*")).toMatch(/^\*20\r\n/);
+    expect(await node.run("keys", "*")).toContain("-ERR [STORE_RESULT_INCOMPLETE]");
     for (let draw = 0; draw < 20; draw++) expect(await node.run("randomkey")).toMatch(/\r\nk/);
     expect(await node.run("get", "bad")).toContain("-ERR [STORE_RECORD_DAMAGED]");
     // An error in the middle of the array would put the connection out of step.
