@@ -221,7 +221,7 @@ test.each(["012", "102", "210"])("rollback over two versions, in the order %s", 
   expect(String(nodes[0].node.engine.users.get("app"))).toMatch(/~\* .*\+@all/);
 });
 
-test("group options: closing the channels returns nothing that another file has revoked", async () => {
+test("group options: closing channels returns nothing that another file has revoked", async () => {
   const wide = ["app on >x +get +set"];
   const parameters = { "acl-pubsub-default": "allchannels" };
   for (const node of nodes) await startWith(node, { users: wide, parameters });

@@ -307,7 +307,7 @@ test("ACL file: requirepass takes over from a loaded password at the next ACL LO
   expect(accepted(node, "a", "loaded")).toBe("a");
 });
 
-test("ACL file: beside requirepass, loading a line without nopass closes the database", async () => {
+test("ACL file: beside requirepass, loading a line without nopass closes default", async () => {
   await start({ password: "a", users: [] });
   await users.set("default", ["nopass"]);
   await save(`default ${users.default}`);
