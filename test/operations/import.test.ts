@@ -310,10 +310,11 @@ test("import: --flush deletes nothing after Ctrl-C", async () => {
   const file = join(temporaryFolder(), "empty.rdb");
   writeFileSync(file, rdbFile([]));
   await target.call("SET", "kept", "1");
-  // The import counts the target's keys after it has read the whole file.
+  // The import inspects the target after it has read the whole file. Node handles a signal after
+  // the replies of the same turn, so the test sends it two requests before the decision.
   await using proxy = createServer((near) => {
     const far = connect(node.port, "127.0.0.1");
-    near.on("data", (bytes) => bytes.includes("keyspace") && child.signal("SIGINT"));
+    near.on("data", (bytes) => bytes.includes("persistence") && child.signal("SIGINT"));
     near.on("error", () => far.destroy());
     near.pipe(far).pipe(near);
   });
