@@ -45,7 +45,7 @@ test("places: every command refuses an unusable data directory", async () => {
   const inside = join(file, "data");
   const clear = ["--encryption", "off", "--admin-port", "0", "--data-dir"];
   expectRefused(await run("serve", ...clear, file), join(file, "log"), "ENOTDIR");
-  expectRefused(await run("serve", ...clear, inside), inside, "ENOTDIR");
+  expectRefused(await run("serve", ...clear, inside), join(inside, "log"), "ENOTDIR");
   expectRefused(await run("verify", "--data-dir", file), file, "ENOTDIR");
   const status = await run("status", "--data-dir", file);
   expect([status.status, status.output]).toEqual([1, expect.stringMatching(/ADMIN_NOT_RUNNING/)]);
