@@ -95,7 +95,7 @@ export class VaultLogin {
   async #login(attempt: Attempt): Promise<string> {
     const { auth, authMount } = this.#spec;
     const body = await (auth === "approle" ? this.#appRole() : this.#jwt());
-    // Of these methods, Vault only locks out AppRole, whose secret also stays the same for long.
+    // Only AppRole is subject to Vault's lockout, and its secret rarely changes.
     const { secret_id: secretId, role_id: roleId } = body;
     const account = JSON.stringify([this.#spec.origin, this.#spec.namespace, authMount, roleId]);
     if (secretId !== undefined && wasRejected(account, secretId))
