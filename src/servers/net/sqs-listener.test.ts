@@ -242,6 +242,26 @@ test("limits: the number of connections and their idle time are bounded", async 
   await small.close();
 });
 
+test("stop: a receive gets its messages even if the log needs more than two seconds", async () => {
+  await sqs.create("late");
+  await sqs.send("late", "job");
+  const stopping = await SqsListener.open(sqs.service, sockets);
+  const log = Promise.withResolvers<void>();
+  const answer = sqs.service.answer.bind(sqs.service);
+  const slow = vi.spyOn(sqs.service, "answer").mockImplementation(async (...request) => {
+    const reply = await answer(...request);
+    await log.promise;
+    return reply;
+  });
+  onTestFinished(() => slow.mockRestore());
+  const received = http("/0/late?Action=ReceiveMessage", { port: stopping.port });
+  await until(() => slow.mock.calls.length === 1);
+  const closed = stopping.close(log.promise);
+  setTimeout(log.resolve, 2200);
+  expect((await received).text).toContain("<Body>job</Body>");
+  await closed;
+});
+
 test("access: with a password, a request needs the right signature of a key", async () => {
   await users().set("default", [">password"]);
   const { id, secret, client } = await keyOf("all", "on ~* +@all");

@@ -27,7 +27,7 @@ const idleMsMax = 75_000;
  * iteration. Otherwise every Redis command would wait for the requests of all SQS clients.
  */
 const turnRequestsMax = 4;
-/** At shutdown, requests in flight have this long to complete. */
+/** At shutdown, clients have this long to read their replies. */
 const drainMsMax = 2000;
 
 const limits = {
@@ -196,12 +196,17 @@ export class SqsListener {
     if (this.ready.length > 0) setImmediate(this.startSome);
   };
 
-  /** Stops listening, and closes each connection after its reply. See `SqsService.drain`. */
-  async close(): Promise<void> {
+  /**
+   * Stops listening, and closes each connection after its reply.
+   * @param answered - See `SqsService.drain`. The time for slow clients begins only afterwards,
+   *   because a receive that is cut off has hidden messages that nobody gets.
+   */
+  async close(answered?: Promise<void>): Promise<void> {
     this.detach();
     const closed = this.servers
       .splice(0)
       .map((server) => new Promise((done) => server.close(done)));
+    await answered;
     await withTimeout(keepAliveScheduler, drainMsMax, Promise.all(closed), () => {
       for (const socket of this.sockets) socket.destroy();
       return Promise.all(closed);

@@ -118,10 +118,21 @@ test.each(["leader", "follower"] as const)(
   },
 );
 
-test("clean stop: a log that does not respond delays it by two seconds", async () => {
+test("clean stop: a write gets its reply from a log that takes three seconds", async () => {
+  const server = new FakeServer();
+  const client = server.connect();
+  client.send("incr a");
+  const tookMs = await stop(server, (ms) => {
+    if (ms >= 3000) server.engine.apply();
+  });
+  expect(client.transport.sent()).toBe(":1\r\n");
+  expect(tookMs).toBeLessThan(3200);
+});
+
+test("clean stop: a log that does not respond delays it by five seconds", async () => {
   const server = new FakeServer();
   server.connect().send("incr a");
-  expect(await stop(server, () => {})).toBe(2000);
+  expect(await stop(server, () => {})).toBe(5000);
 });
 
 test("clean stop: a client that does not read delays it by two seconds", async () => {

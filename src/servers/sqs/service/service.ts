@@ -41,7 +41,7 @@ const pollMsMax = 20_000;
 /** The delay before a request is repeated, and the time after which it no longer is. */
 const retryMs = 10;
 const retryMsMax = pollMsMax + 5000;
-const drainWait = { pollMs: 50, deadlineMs: 2000 } as const;
+const drainWait = { pollMs: 50, deadlineMs: 5000 } as const;
 
 export interface SqsOptions {
   readonly engine: CommandEngine;
@@ -245,7 +245,7 @@ export class SqsService {
     this.parts.polling.endAll();
   }
 
-  /** Lets this node's long polls return, and waits up to 2 s for the requests in progress. */
+  /** Lets this node's long polls return, and waits up to 5 s for the requests in progress. */
   async drain(): Promise<void> {
     const peers = this.options.cluster?.peers;
     this.isStopping = true;
