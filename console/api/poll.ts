@@ -1,14 +1,15 @@
 /**
  * Polls the data for a page. A hidden tab makes no calls, and calls never overlap, so a slow node
- * receives fewer of them.
+ * receives fewer of them. The data is also reloaded after every change that the user attempts.
  * @module
  */
 import type { CallOptions } from "@connectrpc/connect";
 import { useEffect, useMemo, useState } from "preact/hooks";
+import { useChangeCount } from "./changes.ts";
 import { type Problem, problemOf } from "./problem.ts";
 
 const answerMsMax = 15_000;
-/** Delay between attempts to reach the node, for data that is loaded only once. */
+/** Delay between attempts to reach the node, for data that is not polled. */
 const retryMs = 3000;
 
 export interface Poll<T> {
@@ -26,7 +27,7 @@ export interface Poll<T> {
 /**
  * @param load - Must pass the options on to its calls.
  * @param inputs - The data is discarded when any of these changes.
- * @param everyMs - The polling interval, or null to load only once.
+ * @param everyMs - The polling interval, or null to load only initially and after a change.
  */
 export function usePoll<T>(
   load: (options: CallOptions) => Promise<T>,
@@ -36,6 +37,7 @@ export function usePoll<T>(
   const key = useMemo(() => ({}), inputs);
   const [state, setState] = useState<{ key?: object; data?: T; problem?: Problem }>({});
   const [round, setRound] = useState(0);
+  const changes = useChangeCount();
   useEffect(() => {
     const stop = new AbortController();
     const { signal } = stop;
@@ -63,7 +65,7 @@ export function usePoll<T>(
       stop.abort();
       clearTimeout(timer);
     };
-  }, [key, round, everyMs]);
+  }, [key, round, changes, everyMs]);
   const { data, problem = null } = state.key === key ? state : {};
   return { data, problem, reload: () => setRound((last) => last + 1) };
 }

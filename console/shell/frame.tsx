@@ -8,10 +8,11 @@ import { rootPath } from "../api/root.ts";
 import { forgetKeptStates, logOut, useSession } from "../api/session.ts";
 import { type PageEntry, pages } from "../pages/index.ts";
 import { Button } from "../ui/controls.tsx";
-import { attempt } from "../ui/dialog.tsx";
+import { reportFailure } from "../ui/dialog.tsx";
 import { Icon } from "../ui/icon.tsx";
 import { Banner, Page } from "../ui/layout.tsx";
 import { UserLogin } from "../ui/login.tsx";
+import { toast } from "../ui/toast.tsx";
 
 export function applyTheme(): void {
   const theme = new URLSearchParams(location.search).get("theme");
@@ -27,7 +28,8 @@ function switchTheme(): void {
 
 function Account() {
   const { user, may } = useSession();
-  const leave = (onlyUser: boolean) => attempt(() => logOut(onlyUser).then(() => "Logged out."));
+  const leave = (onlyUser: boolean) =>
+    logOut(onlyUser).then(() => toast("Logged out."), reportFailure);
   return (
     <div class="account">
       <Icon name="user" />

@@ -24,6 +24,8 @@ export interface ButtonProps {
   disabled?: boolean;
   /** The button is disabled if the session lacks this permission. */
   needs?: Right;
+  /** Disables the button, and says which permission is missing. See `Redis.lacks`. */
+  lacks?: string | undefined;
 }
 
 const holders: Record<Right, string> = {
@@ -36,7 +38,7 @@ const holders: Record<Right, string> = {
 export function Button(props: ButtonProps) {
   const { kind = "", icon, label, needs } = props;
   const session = useSession();
-  const lacks = needs !== undefined && !session.may(needs);
+  const lacks = needs === undefined || session.may(needs) ? props.lacks : holders[needs];
   const pending = useRef(0);
   const click = async ({ detail: clicks }: MouseEvent) => {
     if (clicks > 1 && pending.current > 0) return;
@@ -52,8 +54,8 @@ export function Button(props: ButtonProps) {
       type={props.submit ? "submit" : "button"}
       class={`button ${kind} ${props.small ? "small" : ""}`}
       aria-label={label}
-      title={lacks ? holders[needs] : label}
-      disabled={lacks || props.disabled}
+      title={lacks ?? label}
+      disabled={lacks !== undefined || props.disabled}
       onClick={click}
     >
       {icon && <Icon name={icon} />}

@@ -4,6 +4,7 @@
  */
 import type { ComponentChildren } from "preact";
 import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { announceChange } from "../api/changes.ts";
 import { drawRequestId } from "../api/client.ts";
 import { type Problem, problemOf } from "../api/problem.ts";
 import { Button, type ButtonProps, Field } from "./controls.tsx";
@@ -65,6 +66,8 @@ interface ChangeProps extends DialogProps {
 
 /**
  * Asks for confirmation before a change. If a response is lost, the retry uses the same request id.
+ * The page is reloaded once a change has been attempted and the dialog is closed. An earlier reload
+ * could remove the row that holds the dialog, and with it the error and the user's input.
  */
 export function ChangeDialog({ title, onClose, children, verb, typed, run }: ChangeProps) {
   const requestId = useRef(drawRequestId());
@@ -72,9 +75,11 @@ export function ChangeDialog({ title, onClose, children, verb, typed, run }: Cha
   const [isBusy, setBusy] = useState(false);
   const [problem, setProblem] = useState<Problem | null>(null);
   const isOpen = useRef(true);
+  const hasRun = useRef(false);
   useLayoutEffect(() => {
     return () => {
       isOpen.current = false;
+      if (hasRun.current) announceChange();
     };
   }, []);
   const isReady = !isBusy && (typed === undefined || text === typed);
@@ -83,6 +88,7 @@ export function ChangeDialog({ title, onClose, children, verb, typed, run }: Cha
     if (!isReady) return;
     setBusy(true);
     setProblem(null);
+    hasRun.current = true;
     try {
       report(await run(requestId.current));
       if (isOpen.current) onClose();
@@ -94,6 +100,8 @@ export function ChangeDialog({ title, onClose, children, verb, typed, run }: Cha
         requestId.current = drawRequestId();
       setProblem(found);
       setBusy(false);
+    } finally {
+      if (!isOpen.current) announceChange();
     }
   };
   return (
@@ -133,7 +141,7 @@ export function reportFailure(error: unknown): void {
   toast(`${what} ${todo}`, "bad");
 }
 
-/** Runs an action that needs no confirmation, and shows its result or error in a toast. */
+/** Runs a change that needs no confirmation, shows its outcome in a toast, and reloads the page. */
 export function attempt(run: (requestId: string) => Promise<Outcome>): Promise<void> {
-  return run(drawRequestId()).then(report, reportFailure);
+  return run(drawRequestId()).then(report, reportFailure).finally(announceChange);
 }

@@ -92,14 +92,18 @@ export function Prose({ text }: { text: string }) {
   return <>{text.split("`").map(render)}</>;
 }
 
-export function Banner({ tone, title, actions, children }: Omit<Titled, "note"> & { tone: Tone }) {
+interface BannerProps extends Omit<Titled, "note"> {
+  tone: Tone;
+  /** Set if the title may quote users' text, whose backticks do not mark code. */
+  quotes?: boolean;
+}
+
+export function Banner({ tone, title, quotes, actions, children }: BannerProps) {
   return (
     <div class={`banner ${tone}`} role={tone === "bad" ? "alert" : "status"}>
       <Icon name={tone} />
       <div>
-        <strong>
-          <Prose text={title} />
-        </strong>
+        <strong>{quotes ? <GuideLinks text={title} /> : <Prose text={title} />}</strong>
         {children && <div>{children}</div>}
       </div>
       {actions}

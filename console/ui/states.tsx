@@ -31,7 +31,7 @@ export function Loading() {
 export function ProblemBanner(props: { problem: Problem; actions?: ComponentChildren }) {
   const { kind, what, todo, code } = props.problem;
   return (
-    <Banner tone={kind === "refused" ? "warn" : "bad"} title={what} actions={props.actions}>
+    <Banner quotes tone={kind === "refused" ? "warn" : "bad"} title={what} actions={props.actions}>
       <Prose text={todo} /> {code !== "" && <code>{code}</code>}
     </Banner>
   );

@@ -1,10 +1,11 @@
 /**
- * Short messages about the result of an action. Screen readers announce them.
+ * Short messages about the result of an action. Screen readers announce them. They may quote users'
+ * text, so backticks have no meaning.
  * @module
  */
 import { useState } from "preact/hooks";
 import { Icon } from "./icon.tsx";
-import { Prose, type Tone } from "./layout.tsx";
+import { GuideLinks, type Tone } from "./layout.tsx";
 
 const shownMs = 6000;
 const shownMax = 3;
@@ -32,7 +33,7 @@ export function Toasts() {
         <div key={text} class={`toast ${tone}`}>
           <Icon name={tone} />
           <span>
-            <Prose text={text} />
+            <GuideLinks text={text} />
           </span>
         </div>
       ))}

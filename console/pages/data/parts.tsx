@@ -67,10 +67,16 @@ interface PagerProps {
   path: readonly string[];
   setPath: (path: string[]) => void;
   next: string | null;
+  /** True if this page has been loaded and has no rows. An empty last page is left. */
+  isEmpty?: boolean;
   children?: ComponentChildren;
 }
 
-export function Pager({ path, setPath, next, children }: PagerProps) {
+export function Pager({ path, setPath, next, isEmpty, children }: PagerProps) {
+  const isPastEnd = isEmpty === true && next === null && path.length > 0;
+  useLayoutEffect(() => {
+    if (isPastEnd) setPath(path.slice(0, -1));
+  }, [isPastEnd, path]);
   return (
     <div class="toolbar pager">
       {children}

@@ -85,6 +85,12 @@ export class Redis {
     return names.every((name) => this.info.commands.some((c) => c.permitted && c.name === name));
   }
 
+  /** For a `Button` that runs these commands. Undefined if the user may run all of them. */
+  lacks(...names: string[]): string | undefined {
+    const denied = names.filter((name) => !this.permits(name));
+    return denied.length === 0 ? undefined : `Requires the permission to run ${denied.join(", ")}`;
+  }
+
   /** Runs independent commands. Errors are returned as replies. */
   async all(commands: readonly Words[], options: RunOptions = {}): Promise<Reply[]> {
     const replies: Reply[] = [];
