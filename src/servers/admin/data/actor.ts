@@ -4,7 +4,7 @@
  */
 import type { HandlerContext } from "@connectrpc/connect";
 import { StrongroomError } from "../../../base/errors.ts";
-import { reads } from "../../../state/acl/access.ts";
+import { reads, writes } from "../../../state/acl/access.ts";
 import { findListed } from "../../../state/acl/catalog.ts";
 import type { User } from "../../../state/acl/user.ts";
 import type { Login, UserDirectory } from "../../../stored-settings/users.ts";
@@ -43,6 +43,12 @@ export function mayRun(user: User | null, name: string): boolean {
 
 export function readsAllKeys(user: User | null): boolean {
   return user !== null && [user.root, ...user.selectors].some((one) => one.allowsAllKeys(reads));
+}
+
+export function writesAnyKey({ root, selectors }: User): boolean {
+  return [root, ...selectors].some(
+    ({ allKeys, keys }) => allKeys || keys.some(({ allows }) => (allows & writes) !== 0),
+  );
 }
 
 /**

@@ -8,8 +8,10 @@ import type { User } from "../../../state/acl/user.ts";
 import type { RedisServer } from "../../redis/server/server.ts";
 import { type Actor, mayRun, userOf } from "./actor.ts";
 import { CallConnection } from "./connection.ts";
+import { check, expectationsOf, keysOf } from "./expectations.ts";
 import { errorOf, errorReply, type Reply, type ReplyLimits } from "./replies.ts";
 import {
+  isFiltered,
   type Parsed,
   parseCommand,
   refusalOf,
@@ -31,27 +33,13 @@ export interface Share {
   readonly msMax: number;
 }
 
-function limitsOf({ stringBytesMax, expect }: RunCommandsRequest, { groups }: Share): ReplyLimits {
-  // The expected reply must not be truncated.
-  const asked = expect === undefined && stringBytesMax > 0 ? stringBytesMax : Infinity;
+function limitsOf(stringBytesMax: number, { groups }: Share): ReplyLimits {
   return {
-    stringBytesMax: Math.min(asked, replyLimits.stringBytesMax),
+    stringBytesMax,
     totalBytesMax: replyLimits.totalBytesMax / groups,
     itemsMax: replyLimits.itemsMax / groups,
+    hasDigests: true,
   };
-}
-
-/** Runs a read, and compares its reply. @returns its error, or null. @throws DATA_CHANGED. */
-async function check(connection: CallConnection, read: Parsed, wanted: Uint8Array, watch: boolean) {
-  const keys = read.entry?.access.findKeys(read.args).map(({ at }) => read.args.bytes(at)) ?? [];
-  const first = watch && keys.length > 0 ? [["WATCH", ...keys]] : [];
-  const replies = await connection.send([...first, read.words]);
-  const failed = replies.findLast((one) => one.kind === "error");
-  if (failed !== undefined) return failed;
-  const { kind, text, length } = replies.at(-1) as Reply;
-  const isSame = length === wanted.length && Buffer.compare(text, wanted) === 0;
-  if (!isSame || kind === "nil" || kind === "array") throw new StrongroomError("DATA_CHANGED");
-  return null;
 }
 
 /**
@@ -85,26 +73,32 @@ async function converse(
   { table }: RedisServer,
   connection: CallConnection,
   user: User,
-  { database, atomic, expect }: RunCommandsRequest,
+  request: RunCommandsRequest,
   commands: readonly Parsed[],
 ): Promise<Reply[] | Reply> {
+  const { database, atomic } = request;
+  const expectations = expectationsOf(request);
   if (database !== 0) {
     const [selected] = await connection.send([["SELECT", String(database)]]);
     if (errorOf(selected) !== null) return selected;
   }
-  const isAlone = commands.length === 1 && expect === undefined;
+  const isAlone = commands.length === 1 && expectations.length === 0;
   const refusals = commands.map((command) => refusalOf(command, user, isAlone));
   if (!atomic) {
     const admitted = commands.filter((_, n) => refusals[n] === null);
     const replies = (await connection.send(admitted.map(({ words }) => words))).values();
     return refusals.map((text) => (text === null ? replies.next().value! : errorReply(text)));
   }
-  const read = expect?.command === undefined ? null : parseCommand(table, expect.command.words);
-  const refusal = refusals.find((text) => text !== null) ?? (read && refusalOf(read, user, false));
-  if (refusal !== null) return errorReply(refusal);
+  const reads = expectations.map(({ command }) => parseCommand(table, command?.words ?? []));
+  refusals.push(...reads.map((read) => refusalOf(read, user, false)));
+  const refusal = refusals.find((text) => text !== null);
+  if (refusal !== undefined) return errorReply(refusal);
+  const keys = reads.flatMap(keysOf);
   const isUsable = (name: string) => mayRun(user, name) && table.renames.nameOf(name) === name;
-  const isolates = ["watch", "multi", "exec"].every(isUsable);
-  const failed = read && (await check(connection, read, expect!.reply, isolates));
+  // Some commands, such as FT.DROPINDEX with DD, work only outside a transaction.
+  const needsTransaction = commands.length > 1 || keys.length > 0;
+  const isolates = needsTransaction && ["watch", "multi", "exec"].every(isUsable);
+  const failed = await check(connection, expectations, isolates ? keys : []);
   return failed ?? (isolates ? transact : oneByOne)(connection, commands);
 }
 
@@ -134,12 +128,19 @@ export async function runBatch(
   }
   const commands = request.commands.map(({ words }) => parseCommand(server.table, words));
   if (request.dryRun) return commands.map((one) => verdictOn(server, one, user, request.database));
-  const connection = new CallConnection(server, user, actor.address, limitsOf(request, share));
+  const longest = replyLimits.stringBytesMax;
+  const asked = Math.min(request.stringBytesMax || longest, longest);
+  // Such a command is alone in its call. The rules apply to whole names, so they are cut later.
+  const filters = commands.length === 1 && isFiltered(commands[0].entry, user);
+  const limits = limitsOf(filters ? longest : asked, share);
+  const connection = new CallConnection(server, user, actor.address, limits);
   const cancel = server.host.later(share.msMax, () => connection.end());
   try {
     const replies = await converse(server, connection, user, request, commands);
     if (!Array.isArray(replies)) return commands.map(() => replies);
-    return replies.map((reply, n) => withoutForeignKeys(commands[n], user, reply));
+    return replies.map((reply, n) =>
+      isFiltered(commands[n].entry, user) ? withoutForeignKeys(user, reply, longest, asked) : reply,
+    );
   } finally {
     cancel();
     connection.end();

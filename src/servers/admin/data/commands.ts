@@ -11,6 +11,7 @@ import type { RunCommandsRequest } from "../../../proto/strongroom/admin/v1/data
 import type { RedisServer } from "../../redis/server/server.ts";
 import { titleOf } from "./actor.ts";
 import type { Share } from "./batch.ts";
+import { expectationsOf, mayBeExpected } from "./expectations.ts";
 import { errorOf, type Reply } from "./replies.ts";
 import { changes, isDestructive, type Parsed, parseCommand, slotOfCommand } from "./rules.ts";
 
@@ -29,20 +30,16 @@ interface CommandRoutes {
 }
 
 function parseAll({ table }: RedisServer, request: RunCommandsRequest): Parsed[] {
-  const { commands, expect, atomic, confirmed } = request;
+  const { commands, atomic } = request;
   const invalid = (text: string) => new StrongroomError("ADMIN_REQUEST_INVALID", text);
-  if (commands.length > commandsMax) throw invalid(`at most ${commandsMax} commands`);
-  const read = expect === undefined ? null : (expect.command?.words ?? []);
-  if (read?.length === 0 || commands.some(({ words }) => words.length === 0))
+  const reads = expectationsOf(request).map(({ command }) => command?.words ?? []);
+  if (commands.length + request.alsoExpect.length > commandsMax)
+    throw invalid(`at most ${commandsMax} commands`);
+  if ([...reads, ...commands.map(({ words }) => words)].some((words) => words.length === 0))
     throw invalid("a command is empty");
-  const reading = read === null ? null : parseCommand(table, read);
-  if (reading !== null && (!atomic || changes(reading.entry) || slotOfCommand(reading) < 0))
+  if (reads.some((words) => !atomic || !mayBeExpected(parseCommand(table, words))))
     throw invalid("expect requires atomic and a command that reads a key");
-  const parsed = commands.map(({ words }) => parseCommand(table, words));
-  const destructive = parsed.find(({ entry }) => entry !== null && isDestructive(entry))?.entry;
-  if (destructive && !confirmed)
-    throw new StrongroomError("DATA_UNCONFIRMED", titleOf(destructive.name));
-  return parsed;
+  return commands.map(({ words }) => parseCommand(table, words));
 }
 
 /** The group that owns the slot, as far as this node knows. */
@@ -69,6 +66,18 @@ class Call {
     this.routes = routes;
     this.request = request;
     this.commands = parseAll(routes.server, request);
+  }
+
+  /** A command that is going to be denied needs no confirmation. @throws DATA_UNCONFIRMED. */
+  async requireConfirmation(): Promise<void> {
+    const { routes, request, commands } = this;
+    const destructive = commands.find(({ entry }) => entry !== null && isDestructive(entry))?.entry;
+    if (!destructive || request.confirmed || request.dryRun) return;
+    if (commands.length === 1) {
+      const [verdict] = await runCommands(routes, { ...request, dryRun: true });
+      if (errorOf(verdict)?.startsWith("NOPERM")) return;
+    }
+    throw new StrongroomError("DATA_UNCONFIRMED", titleOf(destructive.name));
   }
 
   async run(): Promise<void> {
@@ -128,8 +137,12 @@ class Call {
  * @returns one reply for each command.
  * @throws ADMIN_REQUEST_INVALID, DATA_UNCONFIRMED, DATA_UNAVAILABLE, and the errors of `runBatch`.
  */
-export async function runCommands(routes: CommandRoutes, request: RunCommandsRequest) {
+export async function runCommands(
+  routes: CommandRoutes,
+  request: RunCommandsRequest,
+): Promise<Reply[]> {
   const call = new Call(routes, request);
+  await call.requireConfirmation();
   await call.run();
   return call.replies;
 }

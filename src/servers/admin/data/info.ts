@@ -7,10 +7,15 @@ import { formatSlots } from "../../../base/slots.ts";
 import type { GetDataInfoResponseSchema } from "../../../proto/strongroom/admin/v1/data_pb.ts";
 import { allNodesOf } from "../../../replica/api/all-nodes.ts";
 import type { ClusterView } from "../../../replica/api/peer-api.ts";
+import { isWrite } from "../../../state/commands/command.ts";
 import { usageOf } from "../../../state/commands/syntax.ts";
+import type { TableEntry } from "../../redis/context.ts";
 import type { RedisServer } from "../../redis/server/server.ts";
-import { type Actor, mayRun, titleOf, userOf } from "./actor.ts";
+import { type Actor, mayRun, titleOf, userOf, writesAnyKey } from "./actor.ts";
 import { changes, isDestructive } from "./rules.ts";
+
+const writesKeys = ({ spec }: TableEntry): boolean =>
+  spec !== null && isWrite(spec) && spec.keys.first > 0;
 
 /** The running nodes of all groups, starting with this node. */
 export function nodesOf(view: ClusterView | null) {
@@ -27,13 +32,14 @@ export function dataInfo(
   const user = userOf(server.users, actor);
   const view = server.cluster?.view ?? null;
   const { own = 0, all = [] } = view?.groups ?? {};
+  const mayWrite = user !== null && writesAnyKey(user);
   const commands = server.table.all.map((entry) => {
     const { arguments: syntax, summary } = entry.spec ?? entry.server!;
     return {
       name: titleOf(entry.name),
       syntax: usageOf("", syntax).trim(),
       summary,
-      permitted: mayRun(user, entry.name),
+      permitted: mayRun(user, entry.name) && (mayWrite || !writesKeys(entry)),
       changes: changes(entry),
       destructive: isDestructive(entry),
     };

@@ -4,6 +4,7 @@
  * as it arrives.
  * @module
  */
+import { createHash, type Hash } from "node:crypto";
 
 /** See `Reply` in data.proto. */
 export interface Reply {
@@ -11,6 +12,7 @@ export interface Reply {
   text: Uint8Array;
   items: Reply[];
   length: number;
+  digest?: Uint8Array;
 }
 
 export interface ReplyLimits {
@@ -20,6 +22,8 @@ export interface ReplyLimits {
   readonly itemsMax: number;
   /** Further complete replies are only counted. Default: no limit. */
   readonly repliesMax?: number;
+  /** Gives each string that is cut the digest of all its bytes. */
+  readonly hasDigests?: boolean;
 }
 
 /**
@@ -69,6 +73,8 @@ export class BoundedReplies {
   private keptBytes = 0;
   /** The bytes still missing from that string, including its CRLF. */
   private missingBytes = 0;
+  /** Set if that string gets a digest. */
+  private cut: { readonly reply: Reply; readonly hash: Hash } | null = null;
 
   constructor(limits: ReplyLimits) {
     this.limits = limits;
@@ -95,8 +101,12 @@ export class BoundedReplies {
     const end = Math.min(bytes.length, at + this.missingBytes);
     if (this.keptBytes < this.kept.length)
       this.keptBytes += bytes.copy(this.kept, this.keptBytes, at, end);
+    const { cut } = this;
+    cut?.hash.update(bytes.subarray(at, at + Math.max(0, this.missingBytes - 2)));
     this.missingBytes -= end - at;
-    if (this.missingBytes === 0) this.ended();
+    if (this.missingBytes > 0) return end;
+    if (cut !== null) cut.reply.digest = cut.hash.digest();
+    this.ended();
     return end;
   }
 
@@ -117,6 +127,8 @@ export class BoundedReplies {
     if (kind === "array" && length > 0) this.open.push({ array: reply, missing: length });
     else if (kind === "string" && length >= 0) {
       this.kept = this.room(reply, Math.min(length, this.limits.stringBytesMax));
+      const isHashed = this.limits.hasDigests && reply !== null && this.kept.length < length;
+      this.cut = isHashed ? { reply, hash: createHash("sha256") } : null;
       this.keptBytes = 0;
       this.missingBytes = length + 2;
     } else {

@@ -67,6 +67,10 @@ export function isDestructive({ name, spec }: TableEntry): boolean {
   return destroying.has(name) || (spec?.frees === true && name !== "xack" && spec.waits == null);
 }
 
+/** True if the reply may list keys that the user may not access. */
+export const isFiltered = (entry: TableEntry | null, user: User): boolean =>
+  listingKeys.includes(entry?.name ?? "") && !readsAllKeys(user);
+
 /**
  * The error for a command that cannot run here, or null if it may be sent to the server.
  * @param isAlone - True if no other command shares the reply limits.
@@ -86,7 +90,7 @@ export function refusalOf({ entry, args }: Parsed, user: User, isAlone: boolean)
     return `ERR ${title} may block; use its non-blocking form, or a client such as redis-cli`;
   // The point at which replies are truncated would reveal how many inaccessible names match a
   // pattern.
-  if (!isAlone && listingKeys.includes(name) && !readsAllKeys(user))
+  if (!isAlone && isFiltered(entry, user))
     return `ERR ${title} must be the only command in its call, unless the user may read all keys`;
   const lists = scripts.has(name) && listingKeys.some((one) => mayRun(user, one));
   if ((lists || quotingKeys.has(name)) && mayRun(user, name) && !readsAllKeys(user))
@@ -94,19 +98,34 @@ export function refusalOf({ entry, args }: Parsed, user: User, isAlone: boolean)
   return null;
 }
 
-/** Removes the names of keys that the user may not access. */
-export function withoutForeignKeys({ entry }: Parsed, user: User, reply: Reply): Reply {
-  if (!listingKeys.includes(entry?.name ?? "") || readsAllKeys(user)) return reply;
-  // A pattern may match a truncated name without matching the whole name.
-  const isOwn = ({ text, length }: Reply): boolean =>
-    text.length === length && user.allowsName(Buffer.from(text));
-  if (reply.kind === "string" && !isOwn(reply))
-    return { kind: "nil", text: new Uint8Array(), items: [], length: 0 };
-  const list = entry?.name === "scan" ? reply.items[1] : reply;
-  if (list?.kind !== "array") return reply;
-  if (list.length > list.items.length)
-    return errorReply("ERR the reply is too long; use SCAN with a COUNT of at most 1000");
-  list.items = list.items.filter(isOwn);
+/**
+ * Removes the names of keys that the user may not access. Hazard: a rule may match the beginning of
+ * a name without matching the whole name, so a name that was cut can be neither shown nor dropped.
+ * @param nameBytesMax - The limit with which the reply was read.
+ * @param shownBytesMax - Longer names are cut afterwards.
+ */
+export function withoutForeignKeys(
+  user: User,
+  reply: Reply,
+  nameBytesMax: number,
+  shownBytesMax: number,
+): Reply {
+  // A name that no call can return is only counted, and only if its beginning is permitted.
+  const visible = ({ text, length }: Reply): Reply[] => {
+    if (!user.allowsName(Buffer.from(text))) return [];
+    const shown = text.subarray(0, text.length < length ? 0 : shownBytesMax);
+    return [{ kind: "string", text: shown, items: [], length }];
+  };
+  if (reply.kind === "string")
+    return visible(reply)[0] ?? { kind: "nil", text: new Uint8Array(), items: [], length: 0 };
+  if (reply.kind !== "array") return reply;
+  // SCAN puts its cursor before the list.
+  const list = reply.items[1]?.kind === "array" ? reply.items[1] : reply;
+  const isShort = ({ text, length }: Reply): boolean =>
+    text.length < Math.min(length, nameBytesMax);
+  if (list.length > list.items.length || list.items.some(isShort))
+    return errorReply("ERR the reply is too long; use SCAN with a smaller COUNT");
+  list.items = list.items.flatMap(visible);
   list.length = list.items.length;
   return reply;
 }

@@ -225,6 +225,45 @@ test("data: an edit happens only if the value is still the expected one", async 
   }
 });
 
+test("data: an expectation covers the whole of a reply that was cut", async () => {
+  const { run, call } = await open();
+  const long = "x".repeat(2 ** 20 + 1);
+  await run("root", [`rpush k ${long}a other`]);
+  const read = command("lrange k 0 -1");
+  const asked = { commands: [read], stringBytesMax: 8 };
+  const [whole] = (await call("root", "runCommands", asked)).replies as Reply[];
+  const seen = { kind: "array", length: 2, items: [whole.items[0], {}] };
+  const expected = { command: command("type k"), reply: Buffer.from("list") };
+  const more = { atomic: true, expect: expected, alsoExpect: [{ command: read, seen }] };
+  for (const text of ["one", "two"])
+    expect(await run("root", [`lset k 1 ${text}`], more)).toEqual(["OK"]);
+  for (const line of [`lset k 0 ${long}b`, "set k string", "rename k gone"]) {
+    await run("root", [line]);
+    await expect(run("root", ["rpush k 1"], more)).rejects.toEqual(coded("DATA_CHANGED"));
+  }
+});
+
+test("data: a filtered list of keys is complete or an error, whatever the names' lengths", async () => {
+  const { run, call } = await open({ app: "~app:* +@all" });
+  const lengths = async (line: string) => {
+    const asked = { commands: [command(line)], stringBytesMax: 10 };
+    const [reply] = (await call("app", "runCommands", asked)).replies as Reply[];
+    return reply.kind === "error" ? textOf(reply) : reply.items.map(({ length }) => length).sort();
+  };
+  const name = (start: string, bytes: number) => start.padEnd(bytes, "x");
+  for (const start of ["app:1", "app:2", "app:3"]) await run("root", [`set ${name(start, 8e5)} 1`]);
+  for (const start of ["app:big", "big"]) await run("root", [`set ${name(start, 2e6)} 1`]);
+  expect(await lengths("keys app:[123]*")).toMatch(/^ERR the reply is too long/);
+  expect(await lengths("keys app:[12]*")).toEqual([8e5, 8e5]);
+  expect([await lengths("keys app:big*"), await lengths("keys big*")]).toEqual([[2e6], []]);
+});
+
+test("data: a forbidden deletion is denied instead of asking for a confirmation", async () => {
+  const { run } = await open({ app: "~app:* +@all -flushall" });
+  for (const line of ["del other", "flushall"]) expect(await run("app", [line])).toEqual([refused]);
+  await expect(run("app", ["del app:1"])).rejects.toEqual(coded("DATA_UNCONFIRMED"));
+});
+
 test("data: a script that imitates a redirection runs once", async () => {
   const { run } = await open();
   await run("root", ["eval redis.call('incr','n')return{err='MOVED\\0321'} 0"]);

@@ -5,13 +5,16 @@
  * @module
  */
 import { create } from "@bufbuild/protobuf";
-import type { HandlerContext, ServiceImpl } from "@connectrpc/connect";
+import { ConnectError, type HandlerContext, type ServiceImpl } from "@connectrpc/connect";
 import { type Audit, type AuditDetail, codeOf } from "../../../audit/event.ts";
 import type { Target } from "../../../backup/read/overview.ts";
 import { StrongroomError } from "../../../base/errors.ts";
 import type { PastPage, PastRequest } from "../../../node/restore/past-keys.ts";
 import { systemClock } from "../../../platform/process/clock.ts";
-import { RunCommandsRequestSchema } from "../../../proto/strongroom/admin/v1/data_pb.ts";
+import {
+  type RunCommandsRequest,
+  RunCommandsRequestSchema,
+} from "../../../proto/strongroom/admin/v1/data_pb.ts";
 import type * as proto from "../../../proto/strongroom/admin/v1/past_pb.ts";
 import { CommandAccess } from "../../../state/acl/access.ts";
 import { Args } from "../../../state/commands/args.ts";
@@ -22,6 +25,7 @@ import type { Sessions } from "../console/sessions.ts";
 import { actorOf, mayRun, titleOf, userOf } from "../data/actor.ts";
 import { errorOf } from "../data/replies.ts";
 import type { DataHandlers } from "../data/service.ts";
+import { errorFromWire } from "../errors.ts";
 import { isOperator, principalKey, principalOf } from "../rights.ts";
 import { Streams, withProgress } from "../streams.ts";
 import { Restoring, type Run } from "./restoring.ts";
@@ -38,6 +42,7 @@ interface PastDeps {
 }
 
 type Request = proto.GetPastKeyRequest | proto.RestorePastKeysRequest;
+type RunOptions = Partial<Pick<RunCommandsRequest, "dryRun" | "atomic" | "expect" | "alsoExpect">>;
 
 const keysMax = 1000;
 const dumpAccess = new CommandAccess("dump", false, { keys: { first: 1, last: 1, step: 1 } });
@@ -74,9 +79,12 @@ class PastCall {
     this.context = context;
   }
 
-  readonly run: Run = (commands) => this.send(commands, false);
+  readonly run: Run = (commands) => {
+    const [expect, ...alsoExpect] = "expect" in this.request ? this.request.expect : [];
+    return this.send(commands, expect === undefined ? {} : { atomic: true, expect, alsoExpect });
+  };
 
-  private async send(commands: Parameters<Run>[0], dryRun: boolean) {
+  private async send(commands: Parameters<Run>[0], options: RunOptions) {
     const request = create(RunCommandsRequestSchema, {
       database: this.request.database,
       commands: commands.map((words) => ({
@@ -84,7 +92,7 @@ class PastCall {
       })),
       confirmed: true,
       stringBytesMax: 1,
-      dryRun,
+      ...options,
     });
     return (await this.deps.data.runCommands(request, this.context)).replies;
   }
@@ -104,7 +112,7 @@ class PastCall {
   async readable(keys: readonly Buffer[]): Promise<Buffer[]> {
     this.requireCommands();
     const dumps = keys.map((key) => ["DUMP", key]);
-    const errors = (await this.send(dumps, true)).map(errorOf);
+    const errors = (await this.send(dumps, { dryRun: true })).map(errorOf);
     if (errors.some((error) => error?.startsWith("NOPERM") === false))
       throw new StrongroomError("DATA_UNAVAILABLE", "no group serves the slot of a key");
     for (const [n, key] of keys.entries()) if (errors[n] !== null) this.noteAccess(key, "denied");
@@ -157,7 +165,7 @@ class PastCall {
       note({});
       return result;
     } catch (error) {
-      note({ code: codeOf(error) });
+      note({ code: codeOf(error instanceof ConnectError ? errorFromWire(error) : error) });
       throw error;
     }
   }
@@ -182,6 +190,7 @@ async function restoreKeys(call: PastCall, request: proto.RestorePastKeysRequest
   if (count === 0 || count > keysMax) throw invalid(`give 1 to ${keysMax} keys or prefixes`);
   const isRenamed = request.to !== undefined;
   if (isRenamed && (count > 1 || keys.length === 0)) throw invalid("a new name needs a single key");
+  if (!isRenamed && request.expect.length > 0) throw invalid("expect requires a new name");
   await call.requireReadable(keys);
   let unmatched = [...prefixes.keys()];
   await call.read({ keys, prefixes }, async (page) => {
