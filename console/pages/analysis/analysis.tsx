@@ -4,12 +4,13 @@
  */
 import { useEffect, useState } from "preact/hooks";
 import { untilLogout, useKeptState } from "../../api/session.ts";
+import { Clipped } from "../../ui/clipped.tsx";
 import { Button, Field, Select } from "../../ui/controls.tsx";
 import { bytes, count, percent, plural, time } from "../../ui/format.ts";
 import { Banner, Card, Page, Progress, Stat } from "../../ui/layout.tsx";
 import { Empty, ProblemBanner } from "../../ui/states.tsx";
-import { escaped, shortened, unescaped } from "../data/bytes.ts";
-import { DataInfoPage } from "../data/parts.tsx";
+import { noFilter } from "../data/filter.ts";
+import { DataInfoPage, FilterKind } from "../data/parts.tsx";
 import { Redis } from "../data/redis.ts";
 import { AnalysisRun, analysisCommands } from "./run.ts";
 import { Biggest, Distributions, Prefixes } from "./tables.tsx";
@@ -49,7 +50,7 @@ function Results({ run }: { run: AnalysisRun }) {
   const { keys, expiring } = tally.root;
   const isWhole = state === "complete" && run.omitted === 0;
   const suffix = isWhole ? "" : state === "running" ? ", so far" : ", incomplete";
-  const scope = search === "" ? "" : `, matching ${shortened(search, 40)}`;
+  const scope = search.text === "" ? "" : search.isPattern ? ", matching " : ", beginning with ";
   return (
     <>
       <Status run={run} />
@@ -57,7 +58,13 @@ function Results({ run }: { run: AnalysisRun }) {
         <Stat
           label={`Keys${suffix}`}
           value={count(keys)}
-          note={`database ${redis.database}${scope}`}
+          note={
+            <>
+              database {redis.database}
+              {scope}
+              <Clipped text={search.text} max={40} />
+            </>
+          }
         />
         <Stat label={`Size${suffix}`} value={bytes(tally.root.bytes)} note="by MEMORY USAGE" />
         <Stat
@@ -100,7 +107,7 @@ function NotStarted({ isPermitted }: { isPermitted: boolean }) {
 function Analyzer({ info }: Pick<Redis, "info">) {
   const [run, setRun] = useKeptState<AnalysisRun | null>("analysis", null);
   const [database, setDatabase] = useState(run?.redis.database ?? 0);
-  const [text, setText] = useState(escaped(run?.search ?? ""));
+  const [filter, setFilter] = useState(run?.search ?? noFilter);
   const [, redraw] = useState(0);
   const isRunning = run?.state === "running";
   useEffect(() => {
@@ -112,7 +119,7 @@ function Analyzer({ info }: Pick<Redis, "info">) {
   const start = (event: Event) => {
     event.preventDefault();
     run?.stop();
-    setRun(new AnalysisRun(redis, unescaped(text), untilLogout()));
+    setRun(new AnalysisRun(redis, filter, untilLogout()));
   };
   const databases = Array.from({ length: info.databases }, (_, n) => [n, `Database ${n}`] as const);
   const actions = (
@@ -120,9 +127,19 @@ function Analyzer({ info }: Pick<Redis, "info">) {
       {databases.length > 1 && (
         <Select label="Database" value={database} onValue={setDatabase} options={databases} />
       )}
-      <Field label="Prefix or pattern" placeholder="All keys" value={text} onValue={setText} />
+      <Field
+        label="Prefix or pattern"
+        placeholder="All keys"
+        value={filter.text}
+        onValue={(text) => setFilter({ ...filter, text })}
+      />
+      <FilterKind
+        literal="Prefix"
+        filter={filter}
+        onValue={(isPattern) => setFilter({ ...filter, isPattern })}
+      />
       {isRunning && <Button onClick={() => run.stop()}>Stop</Button>}
-      <Button submit kind="primary" disabled={!isPermitted || isRunning}>
+      <Button submit kind="primary" lacks={redis.lacks(...analysisCommands)} disabled={isRunning}>
         Analyze
       </Button>
     </form>

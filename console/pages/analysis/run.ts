@@ -6,6 +6,7 @@
  */
 import { type Problem, problemOf } from "../../api/problem.ts";
 import type { Bytes } from "../data/bytes.ts";
+import type { Filter } from "../data/filter.ts";
 import type { Redis } from "../data/redis.ts";
 import { allMatches } from "../data/scan.ts";
 import { Tally } from "./tally.ts";
@@ -16,8 +17,7 @@ export const analysisCommands = ["SCAN", ...questions.map((words) => words.join(
 export class AnalysisRun {
   readonly tally = new Tally();
   readonly redis: Redis;
-  /** A prefix or a pattern, or "" for all keys. */
-  readonly search: Bytes;
+  readonly search: Filter;
   readonly startedMs = Date.now();
   state: "running" | "complete" | "stopped" | "failed" = "running";
   problem: Problem | null = null;
@@ -26,7 +26,7 @@ export class AnalysisRun {
   /** Keys that are listed but not in the tally, because they cannot be examined. */
   omitted = 0;
 
-  constructor(redis: Redis, search: Bytes, signal: AbortSignal) {
+  constructor(redis: Redis, search: Filter, signal: AbortSignal) {
     this.redis = redis;
     this.search = search;
     this.run(signal).catch((error) => {
@@ -41,7 +41,7 @@ export class AnalysisRun {
 
   private async run(signal: AbortSignal): Promise<void> {
     let beganMs = performance.now();
-    for await (const page of allMatches(this.redis, { text: this.search, type: "" })) {
+    for await (const page of allMatches(this.redis, { ...this.search, type: "" })) {
       if (signal.aborted) this.stop();
       if (this.state !== "running") return;
       await this.examine(page.names);

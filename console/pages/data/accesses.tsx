@@ -9,13 +9,14 @@ import { AuditService } from "../../../src/proto/strongroom/admin/v1/audit_pb.ts
 import { clientOf } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
 import { problemOf } from "../../api/problem.ts";
+import { Clipped } from "../../ui/clipped.tsx";
 import { Select } from "../../ui/controls.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
 import { time } from "../../ui/format.ts";
 import { Badge, Banner } from "../../ui/layout.tsx";
 import { Loaded } from "../../ui/states.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
-import { type Bytes, shortened, toArray, utf8 } from "./bytes.ts";
+import { type Bytes, escaped, toArray, utf8 } from "./bytes.ts";
 
 const auditService = clientOf(AuditService);
 const dayMs = 86_400_000;
@@ -42,7 +43,7 @@ async function search(name: Bytes, days: number, options: CallOptions) {
 }
 
 const columns: Column<AuditAccess>[] = [
-  { title: "User", cell: ({ user }) => <bdi>{shortened(utf8(user), 80) || "–"}</bdi> },
+  { title: "User", cell: ({ user }) => <Clipped text={escaped(utf8(user)) || "–"} max={80} /> },
   { title: "From", cell: ({ from }) => from || "–" },
   { title: "Command", cell: ({ command, access }) => `${command} (${access})` },
   { title: "Database", cell: ({ db }) => db || "–" },

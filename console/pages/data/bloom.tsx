@@ -8,11 +8,11 @@ import { Facts, Progress } from "../../ui/layout.tsx";
 import { Loaded } from "../../ui/states.tsx";
 import { type Bytes, toArray } from "./bytes.ts";
 import type { KeyType } from "./collection.ts";
-import type { Editing } from "./elements.tsx";
 import { pairsOf, type Redis } from "./redis.ts";
 
 export const bloom: KeyType = {
   title: "Bloom filter",
+  creator: "BF.RESERVE",
   length: ["BF.CARD", "item"],
   inputs: [
     { label: "Error rate", kind: "line", initial: "0.01" },
@@ -39,8 +39,8 @@ async function describe(redis: Redis, name: Bytes) {
   return { capacity, size, layers, items, expansion, errorRate };
 }
 
-export function BloomFilter({ redis, name, version }: Editing & { name: Bytes }) {
-  const poll = usePoll(() => describe(redis, name), [version], null);
+export function BloomFilter({ redis, name }: { redis: Redis; name: Bytes }) {
+  const poll = usePoll(() => describe(redis, name), [], null);
   return (
     <Loaded poll={poll}>
       {({ capacity, size, layers, items, expansion, errorRate }) => (

@@ -80,19 +80,22 @@ export function shortened(bytes: Bytes, bytesMax = 200): string {
 }
 
 /** Splits a command line into words, with redis-cli's quoting. @throws if a quote is not closed. */
-export function wordsOf(line: string): Bytes[] {
+export function quotedWordsOf(line: string): { bytes: Bytes; isQuoted: boolean }[] {
   const word = /\s*(?:"((?:\\.|[^"\\])*)"|'((?:\\'|[^'])*)'|([^\s"']\S*))(?=\s|$)/y;
-  const words: Bytes[] = [];
+  const words = [];
   while (line.slice(word.lastIndex).trim() !== "") {
     const [, double, single, plain] = word.exec(line) ?? [];
     const text = single?.replaceAll("\\'", "'") ?? plain;
-    if (double !== undefined)
-      words.push(unescaped(double.replace(/\\./g, (pair) => (pair === '\\"' ? '"' : pair))));
-    else if (text !== undefined) words.push(utf8(text));
-    else throw new Error("A quote is not closed, or is not followed by a space.");
+    const inner = double?.replace(/\\./g, (pair) => (pair === '\\"' ? '"' : pair));
+    if (inner === undefined && text === undefined)
+      throw new Error("A quote is not closed, or is not followed by a space.");
+    const bytes = inner === undefined ? utf8(text) : unescaped(inner);
+    words.push({ bytes, isQuoted: plain === undefined });
   }
   return words;
 }
+
+export const wordsOf = (line: string): Bytes[] => quotedWordsOf(line).map(({ bytes }) => bytes);
 
 /** Quotes a word so that `wordsOf` can parse it. */
 export const quoted = (bytes: Bytes): string => `"${escaped(bytes).replaceAll('"', '\\"')}"`;

@@ -4,7 +4,9 @@
  */
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { CommandHint } from "../../../src/proto/strongroom/admin/v1/data_pb.ts";
+import { announceChange } from "../../api/changes.ts";
 import { problemOf } from "../../api/problem.ts";
+import { Clipped } from "../../ui/clipped.tsx";
 import { Button, Select } from "../../ui/controls.tsx";
 import { ChangeDialog, type Outcome } from "../../ui/dialog.tsx";
 import { bytes, count } from "../../ui/format.ts";
@@ -14,7 +16,7 @@ import { isCut, type Redis, type Reply } from "./redis.ts";
 
 const historyMax = 100;
 const itemsShownMax = 1000;
-const stringBytesMax = 64 * 1024;
+const previewBytes = 64 * 1024;
 const hintsShownMax = 5;
 /** These commands reply with multi-line text. */
 const prose = /^(INFO|LOLWUT|CLIENT (LIST|INFO)|CLUSTER (INFO|NODES)|\w+ (DOCTOR|GRAPH))$/;
@@ -127,15 +129,17 @@ function Prompt({ redis, onLine }: { redis: Redis; onLine: (line: string) => voi
 }
 
 async function exchange(redis: Redis, words: readonly Bytes[], group: number, confirmed: boolean) {
-  const [reply] = await redis.all([words], { group, stringBytesMax, confirmed });
+  const [reply] = await redis.all([words], { group, previewBytes, confirmed });
   const isProse = reply.kind === "string" && prose.test(commandOf(redis, words)?.name ?? "");
   const lines = isProse ? reply.text.trimEnd().split(/\r?\n/).map(escaped) : linesOf(reply);
   if (isProse && isCut(reply)) lines.push(`… (${bytes(reply.length)})`);
   return { output: lines.join("\n"), failed: reply.kind === "error" };
 }
 
-const outcomeOf = ({ failed, output }: Pick<Exchange, "failed" | "output">): Outcome =>
-  failed ? { tone: "bad", text: output.slice(0, 400) } : "The command has run.";
+const outcomeOf = (result: Pick<Exchange, "failed" | "output"> | null): Outcome =>
+  result?.failed
+    ? { tone: "bad", text: result.output.replace(/(?<=^.{400}).+/s, "…") }
+    : "The command has run.";
 
 export function CommandLine({ redis, onWrite }: { redis: Redis; onWrite: () => void }) {
   const { groups } = redis.info;
@@ -151,21 +155,23 @@ export function CommandLine({ redis, onWrite }: { redis: Redis; onWrite: () => v
     const done = order.last
       .then(() => exchange(redis, wordsOf(line), group, confirmed))
       .catch((error) => {
-        const { what, todo } = problemOf(error);
-        return { output: `${what} ${todo}`, failed: true };
+        const { code, what, todo } = problemOf(error);
+        // The node decides what needs a confirmation, because it also knows what is forbidden.
+        if (code !== "DATA_UNCONFIRMED") return { output: `${what} ${todo}`, failed: true };
+        setAsked({ line, name: commandOf(redis, wordsOf(line))?.name ?? "command" });
+        return null;
       })
       .then((result) => {
-        setLog((old) => old.map((one) => (one.id === id ? { ...one, ...result } : one)));
-        if (calledBy(redis, line)?.changes) onWrite();
+        const answered = (one: Exchange) => (result === null ? [] : { ...one, ...result });
+        setLog((old) => old.flatMap((one) => (one.id === id ? answered(one) : one)));
+        if (result !== null && calledBy(redis, line)?.changes) {
+          onWrite();
+          announceChange();
+        }
         return result;
       });
     order.last = done;
     return done;
-  };
-  const take = (line: string) => {
-    const command = calledBy(redis, line);
-    if (command?.destructive && command.permitted) setAsked({ line, name: command.name });
-    else void run(line, false);
   };
   const options = groups.toSorted((a, b) => a - b).map((one) => [one, `Group ${one}`] as const);
   const actions = (
@@ -192,9 +198,10 @@ export function CommandLine({ redis, onWrite }: { redis: Redis; onWrite: () => v
           ))}
         </div>
       )}
-      <Prompt redis={redis} onLine={take} />
+      <Prompt redis={redis} onLine={(line) => void run(line, false)} />
       {asked !== null && (
         <ChangeDialog
+          key={asked.line}
           title={`Run ${asked.name}`}
           verb="Run"
           typed={asked.name}
@@ -202,7 +209,9 @@ export function CommandLine({ redis, onWrite }: { redis: Redis; onWrite: () => v
           run={() => run(asked.line, true).then(outcomeOf)}
         >
           <p>This command deletes data and cannot be undone.</p>
-          <code>{asked.line.slice(0, 400)}</code>
+          <code>
+            <Clipped text={asked.line} max={400} />
+          </code>
         </ChangeDialog>
       )}
     </Card>

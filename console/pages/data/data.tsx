@@ -11,11 +11,12 @@ import { Page } from "../../ui/layout.tsx";
 import { Empty } from "../../ui/states.tsx";
 import type { Bytes } from "./bytes.ts";
 import { CommandLine } from "./command-line.tsx";
-import { KeyView, NewKey } from "./key.tsx";
+import { creatableTypes, KeyView, NewKey } from "./key.tsx";
 import { Keys } from "./keys.tsx";
-import { DataInfoPage, useReload } from "./parts.tsx";
+import { DataInfoPage } from "./parts.tsx";
 import { Redis } from "./redis.ts";
 import { useSelection } from "./selection.ts";
+import type { Edits } from "./string.tsx";
 
 /** The number of keys in all groups, as a sentence. */
 async function countKeys(redis: Redis): Promise<string> {
@@ -26,37 +27,56 @@ async function countKeys(redis: Redis): Promise<string> {
 }
 
 const note = "Only the keys that your user's ACL rules permit are shown.";
-const noEdits: ReadonlyMap<Bytes, boolean> = new Map();
+const noUpdates: ReadonlyMap<Bytes, boolean> = new Map();
+
+/** The unsaved edits of each key. They outlast a reload, a rename and a look at another key. */
+function useEdits(database: number) {
+  const [all] = useState(() => new Map<string, Edits>());
+  const of = (name: Bytes): Edits => {
+    const id = `${database} ${name}`;
+    return all.get(id) ?? (all.set(id, new Map()).get(id) as Edits);
+  };
+  const move = (from: Bytes, to: Bytes | null) => {
+    if (to !== null) all.set(`${database} ${to}`, of(from));
+    all.delete(`${database} ${from}`);
+  };
+  return { of, move };
+}
 
 function Browser({ info }: Pick<Redis, "info">) {
   const [{ database, name: selected }, select] = useSelection();
-  const [edited, setEdited] = useState({ database, edits: noEdits });
-  const edits = edited.database === database ? edited.edits : noEdits;
-  const [version, setVersion] = useState(0);
+  const [updated, setUpdated] = useState({ database, updates: noUpdates });
+  const updates = updated.database === database ? updated.updates : noUpdates;
   const [round, setRound] = useState(0);
-  const redis = useMemo(() => new Redis(info, database), [database]);
-  const total = usePoll(() => countKeys(redis), [redis], null);
-  useReload(total, version);
-  const onChange = () => setVersion((last) => last + 1);
-  const moved = (from: Bytes | null, to: Bytes | null) => {
-    const next = new Map(edits);
-    if (from !== null) next.set(from, false);
-    setEdited({ database, edits: to === null ? next : next.set(to, true) });
-    select({ database, name: to });
-    onChange();
+  const edits = useEdits(database);
+  const redis = useMemo(() => new Redis(info, database), [info, database]);
+  const total = usePoll(() => countKeys(redis), [database], null);
+  const update = (names: readonly Bytes[], exists: boolean) =>
+    setUpdated((last) => {
+      const kept = last.database === database ? last.updates : [];
+      return {
+        database,
+        updates: new Map([...kept, ...names.map((one) => [one, exists] as const)]),
+      };
+    });
+  const created = (name: Bytes) => {
+    update([name], true);
+    select({ database, name });
   };
-  const onRefresh = () => {
-    setEdited({ database, edits: noEdits });
+  const moved = (from: Bytes, to: Bytes | null) => {
+    edits.move(from, to);
+    update([from], false);
+    if (to === null) select({ database, name: null });
+    else created(to);
+  };
+  const restart = () => {
+    setUpdated({ database, updates: noUpdates });
     setRound((last) => last + 1);
-    total.reload();
   };
-  const onWrite = () => {
-    onRefresh();
-    onChange();
-  };
+  const creator = creatableTypes(redis).length > 0 ? undefined : redis.lacks("SET", "EXISTS");
   const databases = Array.from({ length: info.databases }, (_, n) => [n, `Database ${n}`] as const);
   const choose = (next: number) => {
-    setEdited({ database: next, edits: noEdits });
+    setUpdated({ database: next, updates: noUpdates });
     select({ database: next, name: null });
   };
   const actions = (
@@ -67,9 +87,8 @@ function Browser({ info }: Pick<Redis, "info">) {
       <Opener
         kind="primary"
         icon="plus"
-        dialog={(close) => (
-          <NewKey redis={redis} onDone={(to) => moved(null, to)} onClose={close} />
-        )}
+        lacks={creator}
+        dialog={(close) => <NewKey redis={redis} onDone={created} onClose={close} />}
       >
         New key
       </Opener>
@@ -81,10 +100,10 @@ function Browser({ info }: Pick<Redis, "info">) {
         <Keys
           redis={redis}
           selected={selected}
-          edits={edits}
-          version={version}
+          updates={updates}
           round={round}
-          onRefresh={onRefresh}
+          onRestart={restart}
+          onGone={(names) => update(names, false)}
           onSelect={(name) => select({ database, name })}
         />
         {selected === null ? (
@@ -98,14 +117,13 @@ function Browser({ info }: Pick<Redis, "info">) {
             key={selected}
             name={selected}
             redis={redis}
-            version={version}
-            onChange={onChange}
+            edits={edits.of(selected)}
             onMoved={(to) => moved(selected, to)}
-            onRestored={(name) => moved(null, name)}
+            onRestored={created}
           />
         )}
       </div>
-      <CommandLine redis={redis} onWrite={onWrite} />
+      <CommandLine redis={redis} onWrite={restart} />
     </Page>
   );
 }

@@ -1,19 +1,21 @@
 /**
  * Deletes all keys that match a search. Hazard: the list shows only the keys found so far, so the
- * dialog counts all matches itself, and says so until it has finished.
+ * dialog counts all matches itself, and says so until it has finished. Once it shows an exact
+ * number, it deletes only the keys that it has counted.
  * @module
  */
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { type Problem, problemOf } from "../../api/problem.ts";
+import { Clipped } from "../../ui/clipped.tsx";
 import { ChangeDialog, type Outcome } from "../../ui/dialog.tsx";
 import { count, plural } from "../../ui/format.ts";
 import { Progress } from "../../ui/layout.tsx";
 import { ProblemBanner } from "../../ui/states.tsx";
-import { escaped, shortened } from "./bytes.ts";
+import { type Bytes, escaped, utf8 } from "./bytes.ts";
+import { readingsOf } from "./filter.ts";
 import { typedFor } from "./forms.tsx";
 import type { Redis } from "./redis.ts";
 import { allMatches, type Search } from "./scan.ts";
-import { patternOf } from "./tree.ts";
 
 interface Tally {
   readonly keys: number;
@@ -21,7 +23,13 @@ interface Tally {
   readonly part: number;
 }
 
-const nothing: Tally = { keys: 0, part: 0 };
+interface Count extends Tally {
+  /** The counted keys, once the count is complete, unless their names exceed `namesBytesMax`. */
+  readonly names?: ReadonlySet<Bytes>;
+}
+
+const nothing: Count = { keys: 0, part: 0 };
+const namesBytesMax = 32 * 2 ** 20;
 
 interface DeleteProps {
   redis: Redis;
@@ -36,11 +44,20 @@ function useCount(redis: Redis, search: Search, isPaused: boolean) {
   useEffect(() => {
     const stop = new AbortController();
     const run = async () => {
+      setFound(nothing);
+      setProblem(null);
+      const names = new Set<Bytes>();
       let keys = 0;
-      for await (const { names, part } of allMatches(redis, search)) {
+      let bytes = 0;
+      for await (const page of allMatches(redis, search)) {
         if (stop.signal.aborted) return;
-        keys += names.length;
-        setFound({ keys, part });
+        keys += page.names.length;
+        for (const name of page.names) {
+          bytes += name.length;
+          if (bytes <= namesBytesMax) names.add(name);
+        }
+        const isKept = page.part === 1 && bytes <= namesBytesMax;
+        setFound({ keys, part: page.part, ...(isKept && { names }) });
       }
     };
     if (!isPaused) run().catch((error) => setProblem(problemOf(error)));
@@ -52,16 +69,21 @@ function useCount(redis: Redis, search: Search, isPaused: boolean) {
 /** @throws an error that tells how many keys were deleted before the failure. */
 async function deleteAll(
   { redis, search }: DeleteProps,
+  counted: Count["names"],
   signal: AbortSignal,
   report: (deleted: Tally) => void,
 ): Promise<Outcome> {
   let keys = 0;
   let skipped = 0;
+  let newer = 0;
   try {
     for await (const page of allMatches(redis, search)) {
       if (signal.aborted)
         return { tone: "warn", text: `Stopped after ${plural(keys, "key")}. Others may remain.` };
-      const commands = page.names.map((name) => ["DEL", name]);
+      const commands = page.names
+        .filter((name) => counted?.has(name) ?? true)
+        .map((name) => ["DEL", name]);
+      newer += page.names.length - commands.length;
       const replies = await redis.all(commands, { confirmed: true });
       keys += replies.filter(({ text }) => text === "1").length;
       skipped += page.skipped;
@@ -70,13 +92,17 @@ async function deleteAll(
       if (failed !== undefined) throw new Error(escaped(failed.text));
     }
   } catch (error) {
-    const { what, kind } = problemOf(error);
-    const amount = `${kind === "unreachable" ? "at least" : "only"} ${plural(keys, "key")}`;
+    const { what, kind, code } = problemOf(error);
+    const isInDoubt = kind === "unreachable" || code !== "";
+    const amount = `${isInDoubt ? "at least" : "only"} ${plural(keys, "key")}`;
     throw new Error(`The deletion failed after ${amount}. ${what}`);
   }
   const text = `Deleted ${plural(keys, "key")}.`;
-  if (skipped === 0) return text;
-  return { tone: "warn", text: `${text} ${count(skipped)} with very long names were kept.` };
+  const kept = [
+    newer > 0 && `Kept ${plural(newer, "key")} that appeared after the count.`,
+    skipped > 0 && `${count(skipped)} with very long names were kept.`,
+  ].filter((one) => one !== false);
+  return kept.length === 0 ? text : { tone: "warn", text: [text, ...kept].join(" ") };
 }
 
 export function DeleteMatches(props: DeleteProps) {
@@ -88,7 +114,7 @@ export function DeleteMatches(props: DeleteProps) {
   const run = async () => {
     setDeleted(nothing);
     try {
-      return await deleteAll(props, closed.signal, setDeleted);
+      return await deleteAll(props, found.names, closed.signal, setDeleted);
     } finally {
       setDeleted(null);
       onDone();
@@ -97,16 +123,26 @@ export function DeleteMatches(props: DeleteProps) {
   const isCounted = found.part === 1;
   return (
     <ChangeDialog
-      title={`Delete ${isCounted ? "" : "at least "}${plural(found.keys, "key")}`}
+      title={`Delete ${found.names === undefined ? "at least " : ""}${plural(found.keys, "key")}`}
       run={run}
       verb="Delete"
-      typed={typedFor(search.text)}
+      typed={typedFor(utf8(search.text))}
       onClose={onClose}
     >
       <p>
-        All keys{search.type && ` of the type ${search.type}`} that match{" "}
-        <code>{shortened(patternOf(search.text))}</code> will be deleted, including those that the
-        list does not show yet. This cannot be undone.
+        All keys{search.type && ` of the type ${search.type}`} that{" "}
+        {search.isPattern ? "match" : "begin with"}{" "}
+        {(search.isPattern ? [search.text] : readingsOf(search.text).map(escaped)).map(
+          (text, n) => (
+            <span key={text}>
+              {n > 0 && " or "}
+              <code>
+                <Clipped text={text} max={200} />
+              </code>
+            </span>
+          ),
+        )}{" "}
+        will be deleted, including those that the list does not show yet. This cannot be undone.
       </p>
       {deleted !== null ? (
         <Progress label="Deleting" part={deleted.part} note={plural(deleted.keys, "key")} />

@@ -5,24 +5,18 @@
 import { useState } from "preact/hooks";
 import { usePoll } from "../../api/poll.ts";
 import { Button, Select, Tabs } from "../../ui/controls.tsx";
-import { bytes } from "../../ui/format.ts";
+import { bytes, count } from "../../ui/format.ts";
 import { Loaded } from "../../ui/states.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
-import { type Bytes, shortened } from "./bytes.ts";
+import type { Bytes } from "./bytes.ts";
 import type { Collection, Row } from "./collection.ts";
+import { noFilter } from "./filter.ts";
 import { ActionButton } from "./forms.tsx";
-import { Pager, SearchField, useReload } from "./parts.tsx";
-import type { Redis, Reply } from "./redis.ts";
+import { FilterKind, Pager, SearchField } from "./parts.tsx";
+import { excerpt, type Redis, type Reply } from "./redis.ts";
 
 const sizes = [1, 10, 50, 200].map((size) => [size, `${size} per page`] as const);
 const cellBytesMax = 160;
-
-export interface Editing {
-  redis: Redis;
-  /** Incremented when the key must be reloaded. */
-  version: number;
-  onDone: () => void;
-}
 
 function Cell({ cell }: { cell: Reply | string }) {
   if (typeof cell === "string") {
@@ -37,15 +31,15 @@ function Cell({ cell }: { cell: Reply | string }) {
   return (
     <span class="datum mono">
       {cell.length >= 1024 && <span class="muted">{bytes(cell.length)} · </span>}
-      <bdi>{shortened(cell.text, cellBytesMax)}</bdi>
+      <bdi>{excerpt(cell, cellBytesMax)}</bdi>
     </span>
   );
 }
 
 const nameOf = ({ cells: [first] }: Row): string =>
-  typeof first === "string" ? first.split("\n")[0] : shortened(first.text, 60);
+  typeof first === "string" ? first.split("\n")[0] : excerpt(first, 60);
 
-function columnsOf(titles: readonly string[], editing: Editing, enter: (row: Row) => void) {
+function columnsOf(titles: readonly string[], redis: Redis, enter: (row: Row) => void) {
   const columns = titles.map((title, n): Column<Row> => {
     const cell = (row: Row) => <Cell cell={row.cells[n]} />;
     return title.endsWith("#")
@@ -62,8 +56,7 @@ function columnsOf(titles: readonly string[], editing: Editing, enter: (row: Row
       {row.actions.map((action) => (
         <ActionButton
           key={action.title}
-          redis={editing.redis}
-          onDone={editing.onDone}
+          redis={redis}
           action={action}
           label={`${action.title} ${nameOf(row)}`}
         />
@@ -73,25 +66,38 @@ function columnsOf(titles: readonly string[], editing: Editing, enter: (row: Row
   return [...columns, { title: "Actions", cell: buttons, kind: "actions" } as const];
 }
 
-function Pages(props: Editing & { collection: Collection; enter: (row: Row) => void }) {
-  const { collection, redis, version, onDone } = props;
+function Pages(props: { redis: Redis; collection: Collection; enter: (row: Row) => void }) {
+  const { collection, redis } = props;
   const { title, orders, add } = collection;
-  const [view, setView] = useState({ search: "", size: 50, isReversed: false });
+  const [view, setView] = useState({ search: noFilter, size: 50, isReversed: false });
   const [path, setPath] = useState<Bytes[]>([]);
   const from = path.at(-1) ?? null;
   const poll = usePoll(() => collection.page({ ...view, from }), [view, from], null);
-  useReload(poll, version);
   const change = (changed: Partial<typeof view>) => {
     setView({ ...view, ...changed });
     setPath([]);
   };
-  const next = poll.data?.next ?? null;
-  const nothing = next === null ? `No ${title.toLowerCase()} found.` : "Nothing found so far.";
+  const { rows: found, next = null, unlisted = 0 } = poll.data ?? {};
+  // The last page of a search may well be empty.
+  const isEmptied = found?.length === 0 && view.search.text === "";
+  const further = path.length > 0 ? "further " : "";
+  const nothing =
+    next === null ? `No ${further}${title.toLowerCase()} found.` : "Nothing found so far.";
   return (
     <>
       <div class="toolbar">
         {collection.search && (
-          <SearchField label={collection.search} onSearch={(search) => change({ search })} />
+          <SearchField
+            label={collection.search}
+            onSearch={(_, text) => change({ search: { ...view.search, text } })}
+          />
+        )}
+        {collection.findsNames && (
+          <FilterKind
+            literal="Text"
+            filter={view.search}
+            onValue={(isPattern) => change({ search: { ...view.search, isPattern } })}
+          />
         )}
         {orders && (
           <Select
@@ -101,9 +107,7 @@ function Pages(props: Editing & { collection: Collection; enter: (row: Row) => v
             options={orders.map((order, n) => [n === 1, order] as const)}
           />
         )}
-        {add && (
-          <ActionButton redis={redis} onDone={onDone} action={add} icon="plus" small={false} />
-        )}
+        {add && <ActionButton redis={redis} action={add} icon="plus" small={false} />}
       </div>
       <Loaded poll={poll}>
         {({ rows }) => (
@@ -112,11 +116,14 @@ function Pages(props: Editing & { collection: Collection; enter: (row: Row) => v
             empty={nothing}
             rowKey={({ id }) => id}
             rows={rows}
-            columns={columnsOf(collection.columns, props, props.enter)}
+            columns={columnsOf(collection.columns, redis, props.enter)}
           />
         )}
       </Loaded>
-      <Pager path={path} next={next} setPath={setPath}>
+      {next === null && unlisted > 0 && (
+        <p class="muted">{count(unlisted)} more are too many to be shown.</p>
+      )}
+      <Pager path={path} next={next} setPath={setPath} isEmpty={isEmptied}>
         <Select
           label="Page size"
           value={view.size}
@@ -128,7 +135,7 @@ function Pages(props: Editing & { collection: Collection; enter: (row: Row) => v
   );
 }
 
-export function Elements(props: Editing & { collections: readonly Collection[] }) {
+export function Elements(props: { redis: Redis; collections: readonly Collection[] }) {
   const { collections } = props;
   const [shown, setShown] = useState(0);
   const [entered, setEntered] = useState<Row | null>(null);

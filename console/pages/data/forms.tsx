@@ -1,17 +1,17 @@
 /**
  * The dialogs that change data. A `Form` declares its inputs and turns their values into commands.
+ * The dialog has one state, from which it both draws its fields and takes the values that it saves.
  * @module
  */
 import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
-import { problemOf } from "../../api/problem.ts";
+import { useMemo, useState } from "preact/hooks";
+import { announceChange } from "../../api/changes.ts";
 import { Button, type ButtonProps, Field, Select } from "../../ui/controls.tsx";
-import { ChangeDialog, Dialog } from "../../ui/dialog.tsx";
+import { ChangeDialog, Dialog, reportFailure } from "../../ui/dialog.tsx";
 import { Facts } from "../../ui/layout.tsx";
-import { toast } from "../../ui/toast.tsx";
 import { type Bytes, escaped, shortened, unescaped } from "./bytes.ts";
-import type { Change, Redis, Reply, Words } from "./redis.ts";
-import { ValueField } from "./value.tsx";
+import type { Change, Redis } from "./redis.ts";
+import { type Draft, draftOf, ValueEditor } from "./value.tsx";
 
 export interface Input {
   readonly label: string;
@@ -38,7 +38,7 @@ export interface Form {
 
 export interface Action {
   readonly title: string;
-  /** The commands that the user must be able to run. */
+  /** The commands that the user must be able to run, including the reads that it expects. */
   readonly needs: readonly string[];
   form(): Form | Promise<Form>;
 }
@@ -79,35 +79,36 @@ export function removal(
   return { title: "Delete", needs, form: () => form };
 }
 
-function InputField({ input, onValue }: { input: Input; onValue: (v: Bytes | Error) => void }) {
-  const { label, kind, initial = "", hint, readOnly = false } = input;
-  const [text, setText] = useState(() => (kind === "line" ? escaped(initial) : initial));
-  const edit = (edited: string) => {
-    setText(edited);
-    onValue(kind === "line" ? unescaped(edited) : edited);
-  };
-  if (kind === "value")
-    return <ValueField label={label} initial={initial} onValue={readOnly ? undefined : onValue} />;
-  if (readOnly) return <Facts rows={[[label, <bdi class="mono">{text}</bdi>]]} />;
-  const shared = { label, hint, value: text, onValue: edit };
-  if (typeof kind === "string") return <Field mono {...shared} />;
-  return <Select {...shared} options={kind.map((one) => [one, one] as const)} />;
+/** What a field shows: a draft for an input of the kind `value`, and otherwise its text. */
+type Entry = Draft | string;
+
+function entryOf({ kind, initial = "" }: Input): Entry {
+  if (kind === "value") return draftOf(initial);
+  return kind === "line" ? escaped(initial) : initial;
 }
 
-/** The commands that reply with 0 if their key or element does not exist. */
-const countsMatches = /^(DEL|EXPIRE|[HX]DEL|[LSZ]REM|XACK|XGROUP DESTROY|JSON\.DEL) /;
-const missed = { tone: "warn", text: "Nothing was changed, because it no longer exists." } as const;
+/** @throws if the entry is invalid. */
+function valueIn({ kind }: Input, entry: Entry): Bytes {
+  if (typeof entry === "string") return kind === "line" ? unescaped(entry) : entry;
+  if (entry.value instanceof Error) throw entry.value;
+  return entry.value;
+}
 
-/** True if a command has found nothing to change. HEXPIRE and HPERSIST report that as -2. */
-function hasMissed(words: Words, { kind, text, items }: Reply): boolean {
-  if (kind === "array") return items.every((item) => item.kind === "nil" || item.text === "-2");
-  return kind === "nil" || (text === "0" && countsMatches.test(`${words[0]} ${words[1]} `));
+function InputField(props: { input: Input; entry: Entry; onEntry: (entry: Entry) => void }) {
+  const { input, entry, onEntry } = props;
+  const { label, kind, hint, readOnly = false } = input;
+  if (typeof entry !== "string")
+    return <ValueEditor label={label} draft={entry} onDraft={onEntry} readOnly={readOnly} />;
+  if (readOnly) return <Facts rows={[[label, <bdi class="mono">{entry}</bdi>]]} />;
+  const shared = { label, hint, value: entry, onValue: onEntry };
+  if (typeof kind === "string") return <Field mono {...shared} />;
+  return <Select {...shared} options={kind.map((one) => [one, one] as const)} />;
 }
 
 interface FormProps {
   redis: Redis;
   form: Form;
-  onDone: (values: readonly Bytes[]) => void;
+  onDone?: ((values: readonly Bytes[]) => void) | undefined;
   onClose: () => void;
   children?: ComponentChildren;
 }
@@ -115,11 +116,18 @@ interface FormProps {
 export function FormDialog({ redis, form, onDone, onClose, children }: FormProps) {
   const { title, note, inputs, destroys, verb = "Save", change } = form;
   // Keyed by label, so that an input keeps its value when others are added or removed.
-  const [edited] = useState(() => new Map<string, Bytes | Error>());
+  const [edited, setEdited] = useState<ReadonlyMap<string, Entry>>(new Map());
+  const initial = useMemo(() => inputs.map(entryOf), [inputs]);
+  const entries = inputs.map(({ label }, n) => edited.get(label) ?? initial[n]);
   const fields = [
     note && <p key="note">{note}</p>,
-    ...inputs.map((input) => (
-      <InputField key={input.label} input={input} onValue={(v) => edited.set(input.label, v)} />
+    ...inputs.map((input, n) => (
+      <InputField
+        key={input.label}
+        input={input}
+        entry={entries[n]}
+        onEntry={(entry) => setEdited((last) => new Map(last).set(input.label, entry))}
+      />
     )),
   ];
   if (change === undefined)
@@ -129,15 +137,9 @@ export function FormDialog({ redis, form, onDone, onClose, children }: FormProps
       </Dialog>
     );
   const run = async () => {
-    const values = inputs.map(({ label, initial = "" }) => {
-      const value = edited.get(label) ?? initial;
-      if (value instanceof Error) throw value;
-      return value;
-    });
-    const wanted = await change(values);
-    const replies = await redis.change(wanted);
-    onDone(values);
-    if (replies.every((reply, n) => hasMissed(wanted.commands[n], reply))) return missed;
+    const values = inputs.map((input, n) => valueIn(input, entries[n]));
+    await redis.change(await change(values));
+    onDone?.(values);
     return destroys === undefined ? "Saved." : "Deleted.";
   };
   const typed = destroys === undefined ? undefined : typedFor(destroys);
@@ -159,12 +161,14 @@ export function ActionButton(
     try {
       setForm(await action.form());
     } catch (error) {
-      toast(problemOf(error).what, "bad");
+      reportFailure(error);
+      // The usual cause is a row that is out of date.
+      announceChange();
     }
   };
   return (
     <>
-      <Button small disabled={!redis.permits(...action.needs)} onClick={open} {...button}>
+      <Button small lacks={redis.lacks(...action.needs)} onClick={open} {...button}>
         {action.title}
       </Button>
       {form !== null && (

@@ -1,8 +1,8 @@
 /**
  * A JSON document as a tree. Each level is loaded when it is opened, a page at a time, so the size
  * of the document does not matter. Values stay text, because `JSON.parse` would round large
- * integers. An edit includes the value that it replaces, so that it never overwrites another
- * client's change.
+ * integers. Hazard: a path with an index names another element once the array has shifted. A change
+ * within an array therefore expects the whole element that the page shows at the first such index.
  * @module
  */
 import { useState } from "preact/hooks";
@@ -11,11 +11,10 @@ import { bytes } from "../../ui/format.ts";
 import { Icon } from "../../ui/icon.tsx";
 import { Loaded } from "../../ui/states.tsx";
 import { type Bytes, shortened } from "./bytes.ts";
-import type { KeyType } from "./collection.ts";
-import type { Editing } from "./elements.tsx";
+import { type KeyType, longest, requireSame } from "./collection.ts";
 import { type Action, ActionButton, type Form, type Input, removal } from "./forms.tsx";
-import { Pager, useReload } from "./parts.tsx";
-import { type Change, isCut, type Redis, type Reply } from "./redis.ts";
+import { Pager } from "./parts.tsx";
+import { type Change, type Expectation, excerpt, isCut, type Redis, type Reply } from "./redis.ts";
 
 const pageSize = 50;
 const previewBytesMax = 160;
@@ -24,6 +23,7 @@ const jsonInput: Input = { label: "Value as JSON", kind: "value" };
 
 export const json: KeyType = {
   title: "JSON",
+  creator: "JSON.SET",
   length: ["JSON.DEBUG MEMORY", "byte"],
   inputs: [jsonInput],
   create: (key, [text]) => [["JSON.SET", key, "$", text]],
@@ -45,18 +45,27 @@ interface Node extends Place {
   readonly preview: Reply;
 }
 
+interface BranchProps {
+  redis: Redis;
+  node: Node;
+  /** The outermost array element that is or contains this value, or null if there is none. */
+  element: Node | null;
+}
+
 /** A legacy path, whose reply is the value itself. */
 const pathOf = ({ steps }: Place): Bytes => `.${steps}`;
 const memberStep = (name: Bytes): Bytes => `["${name.replace(/["\\]/g, "\\$&")}"]`;
 const readOf = (place: Place) => ["JSON.GET", place.key, pathOf(place)];
+const seenAt = (node: Node): Expectation => ({ read: readOf(node), reply: node.preview });
+const isArray = ({ preview }: Node): boolean => preview.text.startsWith("[");
 
 /** JSON has its own escapes, so their backslashes are not doubled. */
-const shownText = ({ text }: Reply): string =>
-  shortened(text, previewBytesMax - 1).replaceAll("\\\\", "\\");
+const shownText = (preview: Reply): string =>
+  excerpt(preview, previewBytesMax).replaceAll("\\\\", "\\");
 
 /** Leaves out values that have been deleted in the meantime. */
 async function nodesAt(redis: Redis, places: readonly Place[]): Promise<Node[]> {
-  const previews = await redis.all(places.map(readOf), { stringBytesMax: previewBytesMax });
+  const previews = await redis.all(places.map(readOf), { previewBytes: previewBytesMax });
   return places
     .map((place, n) => ({ ...place, preview: previews[n] }))
     .filter(({ preview }) => preview.kind !== "nil" && !/^ERR Path /.test(preview.text));
@@ -64,45 +73,43 @@ async function nodesAt(redis: Redis, places: readonly Place[]): Promise<Node[]> 
 
 async function childrenOf(redis: Redis, parent: Node, first: number) {
   const { key, steps } = parent;
-  const isArray = parent.preview.text.startsWith("[");
-  const listed = await redis.one([isArray ? "JSON.ARRLEN" : "JSON.OBJKEYS", key, pathOf(parent)]);
-  const count = isArray ? Number(listed.text) : listed.items.length;
+  const hasIndexes = isArray(parent);
+  const listing = [hasIndexes ? "JSON.ARRLEN" : "JSON.OBJKEYS", key, pathOf(parent)];
+  const listed = await redis.one(listing, longest);
+  const names = listed.items.filter((name) => !isCut(name));
+  const count = hasIndexes ? Number(listed.text) : names.length;
   const places = Array.from({ length: Math.min(pageSize, count - first) }, (_, n): Place => {
-    const name = isArray ? String(first + n) : listed.items[first + n].text;
-    const step = isArray ? `[${name}]` : memberStep(name);
+    const name = hasIndexes ? String(first + n) : names[first + n].text;
+    const step = hasIndexes ? `[${name}]` : memberStep(name);
     return { key, steps: steps + step, name, isLast: steps === "" && count === 1 };
   });
-  const unlisted = isArray ? 0 : listed.length - count;
+  const unlisted = hasIndexes ? 0 : listed.length - count;
   return { nodes: await nodesAt(redis, places), hasMore: first + pageSize < count, unlisted };
 }
 
-/** Reads the whole value, and returns the condition that it is still the same. */
-async function current(redis: Redis, place: Place) {
-  const old = await redis.one(readOf(place));
-  if (isCut(old))
-    throw new Error("This value is larger than 1 MiB. Change its parts, or use the command line");
-  return { text: old.text, expect: [readOf(place), old.text] as const };
-}
-
-function editing(redis: Redis, node: Node): Action {
+function editing({ redis, node, element }: BranchProps): Action {
+  const mayEdit = redis.permits("JSON.SET");
   const form = async (): Promise<Form> => {
-    const { text, expect } = await current(redis, node);
+    const old = await redis.one(readOf(node), longest);
+    if (element !== null || old.kind === "nil") requireSame(node.preview, old);
+    if (isCut(old))
+      throw new Error("This value is larger than 1 MiB. Open its parts, or use the command line");
     const change = ([value]: readonly Bytes[]): Change => ({
       commands: [["JSON.SET", node.key, pathOf(node), value]],
-      expect,
+      expect: [...(element === null ? [] : [seenAt(element)]), seenAt({ ...node, preview: old })],
     });
     return {
       title: shortened(`$${node.steps}`, 80),
-      inputs: [{ ...jsonInput, initial: text, readOnly: !redis.permits("JSON.SET") }],
-      change: redis.permits("JSON.SET") ? change : undefined,
+      inputs: [{ ...jsonInput, initial: old.text, readOnly: !mayEdit }],
+      change: mayEdit ? change : undefined,
     };
   };
-  return { title: redis.permits("JSON.SET") ? "Edit" : "View", needs: ["JSON.GET"], form };
+  return { title: mayEdit ? "Edit" : "View", needs: ["JSON.GET"], form };
 }
 
-function deleting(redis: Redis, node: Node): Action {
+function deleting({ node, element }: BranchProps): Action {
   const form = async (): Promise<Form> => {
-    const { expect } = await current(redis, node);
+    const expect = [element ?? node, node].map(seenAt);
     const change = () => ({ commands: [["JSON.DEL", node.key, pathOf(node)]], expect });
     const usual = await removal("value", node.name, [], change).form();
     const note = `${usual.note} The document has no other value, so the key is deleted too.`;
@@ -111,13 +118,21 @@ function deleting(redis: Redis, node: Node): Action {
   return { title: "Delete", needs: ["JSON.DEL"], form };
 }
 
-function adding(node: Node): Action {
+function adding({ node, element }: BranchProps): Action {
   const { key, steps } = node;
-  const element: Form = {
+  const type = {
+    read: ["JSON.TYPE", key, pathOf(node)],
+    reply: isArray(node) ? "array" : "object",
+  };
+  const container = element === null ? type : seenAt(element);
+  const append: Form = {
     title: "Add element",
     verb: "Add",
     inputs: [jsonInput],
-    change: ([value]) => ({ commands: [["JSON.ARRAPPEND", key, pathOf(node), value]] }),
+    change: ([value]) => ({
+      commands: [["JSON.ARRAPPEND", key, pathOf(node), value]],
+      expect: [container],
+    }),
   };
   const member: Form = {
     title: "Add member",
@@ -126,32 +141,39 @@ function adding(node: Node): Action {
     change: ([name, value]) => {
       const path = `$${steps}${memberStep(name)}`;
       const otherwise = "A member with this name already exists";
-      const expect = [["JSON.GET", key, path], "[]"] as const;
-      return { commands: [["JSON.SET", key, path, value]], expect, otherwise };
+      const free = { read: ["JSON.GET", key, path], reply: "[]", otherwise };
+      return { commands: [["JSON.SET", key, path, value]], expect: [container, free] };
     },
   };
-  const isArray = node.preview.text.startsWith("[");
-  const needs = [isArray ? "JSON.ARRAPPEND" : "JSON.SET"];
-  return { title: "Add", needs, form: () => (isArray ? element : member) };
+  const needs = [isArray(node) ? "JSON.ARRAPPEND" : "JSON.SET", "JSON.TYPE"];
+  return { title: "Add", needs, form: () => (isArray(node) ? append : member) };
 }
 
-function Children(props: Editing & { parent: Node }) {
-  const { redis, parent, version } = props;
+function Children({ redis, node: parent, element }: BranchProps) {
   const [pages, setPages] = useState<string[]>([]);
   const first = pages.length * pageSize;
   const poll = usePoll(() => childrenOf(redis, parent, first), [first], null);
-  useReload(poll, version);
   return (
     <Loaded poll={poll}>
       {({ nodes, hasMore, unlisted }) => (
         <>
           <ul>
             {nodes.map((node) => (
-              <Branch key={node.steps + node.preview.text[0]} {...props} node={node} />
+              <Branch
+                key={node.steps + node.preview.text[0]}
+                redis={redis}
+                node={node}
+                element={element ?? (isArray(parent) ? node : null)}
+              />
             ))}
           </ul>
           {(hasMore || first > 0) && (
-            <Pager path={pages} setPath={setPages} next={hasMore ? "" : null} />
+            <Pager
+              path={pages}
+              setPath={setPages}
+              next={hasMore ? "" : null}
+              isEmpty={nodes.length === 0}
+            />
           )}
           {!hasMore && unlisted > 0 && <p class="muted">{unlisted} more members are not shown.</p>}
         </>
@@ -160,15 +182,16 @@ function Children(props: Editing & { parent: Node }) {
   );
 }
 
-function Branch({ redis, version, onDone, node }: Editing & { node: Node }) {
+function Branch(props: BranchProps) {
+  const { redis, node } = props;
   const { preview, steps } = node;
   const isContainer = preview.kind === "string" && /^[[{]/.test(preview.text);
   const [isOpen, setOpen] = useState(steps === "");
   const name = shortened(node.name, 60);
   const actions = [
-    ...(isContainer ? [adding(node)] : []),
-    editing(redis, node),
-    ...(steps === "" ? [] : [deleting(redis, node)]),
+    ...(isContainer ? [adding(props)] : []),
+    editing(props),
+    ...(steps === "" ? [] : [deleting(props)]),
   ];
   const label = <bdi class="mono">{name}</bdi>;
   return (
@@ -190,29 +213,25 @@ function Branch({ redis, version, onDone, node }: Editing & { node: Node }) {
           <ActionButton
             key={action.title}
             redis={redis}
-            onDone={onDone}
             action={action}
             label={`${action.title} ${action.title === "Add" ? "to " : ""}${name}`}
           />
         ))}
       </div>
-      {isContainer && isOpen && (
-        <Children redis={redis} version={version} onDone={onDone} parent={node} />
-      )}
+      {isContainer && isOpen && <Children {...props} />}
     </li>
   );
 }
 
-export function JsonDocument({ name, ...editing }: Editing & { name: Bytes }) {
+export function JsonDocument({ redis, name }: { redis: Redis; name: Bytes }) {
   const root: Place = { key: name, steps: "", name: "$", isLast: false };
-  const poll = usePoll(() => nodesAt(editing.redis, [root]), [], null);
-  useReload(poll, editing.version);
+  const poll = usePoll(() => nodesAt(redis, [root]), [], null);
   return (
     <Loaded poll={poll}>
       {(nodes) => (
         <ul class="document" aria-label="Document">
           {nodes.map((node) => (
-            <Branch key={node.preview.text[0]} {...editing} node={node} />
+            <Branch key={node.preview.text[0]} redis={redis} node={node} element={null} />
           ))}
         </ul>
       )}

@@ -3,6 +3,7 @@
  * @module
  */
 import { useMemo, useRef, useState } from "preact/hooks";
+import { announceChange, useChangeCount } from "../../api/changes.ts";
 import { usePoll } from "../../api/poll.ts";
 import { Button, Select, Tabs } from "../../ui/controls.tsx";
 import { count, duration, plural } from "../../ui/format.ts";
@@ -10,11 +11,12 @@ import { Icon } from "../../ui/icon.tsx";
 import { Empty, Loaded } from "../../ui/states.tsx";
 import { type Bytes, escaped, shortened } from "./bytes.ts";
 import { DeleteMatches } from "./delete-matches.tsx";
+import { matcherOf, noFilter, readingsOf } from "./filter.ts";
 import { typeOptions } from "./key.tsx";
-import { SearchField } from "./parts.tsx";
+import { FilterKind, SearchField } from "./parts.tsx";
 import type { Redis } from "./redis.ts";
 import { firstScan, type Scan, type Search, scanOn } from "./scan.ts";
-import { literally, rowsPerStep, sortedNames, type TreeRow, treeRows } from "./tree.ts";
+import { rowsPerStep, sortedNames, type TreeRow, treeRows } from "./tree.ts";
 import { TypeBadge } from "./type-badge.tsx";
 
 /** Maximum number of names that the page keeps. */
@@ -24,31 +26,36 @@ interface KeysProps {
   redis: Redis;
   selected: Bytes | null;
   onSelect: (name: Bytes) => void;
-  /** The keys that this page has created (true) or deleted. */
-  edits: ReadonlyMap<Bytes, boolean>;
-  /** Incremented when the selected key may have changed. */
-  version: number;
+  /** The keys that are known to have appeared (true) or gone since the search began. */
+  updates: ReadonlyMap<Bytes, boolean>;
+  onGone: (names: readonly Bytes[]) => void;
   /** Incremented when the search must restart. */
   round: number;
-  onRefresh: () => void;
+  onRestart: () => void;
 }
 
-/** The type and TTL of each visible key, which are loaded only once. */
-function useFacts({ redis, selected, version }: KeysProps, rows: readonly TreeRow[]) {
-  const [known] = useState(() => new Map<Bytes, { type: string; endMs: number }>());
-  const load = async () => {
+/** The type and TTL of each visible key. It reports the keys that no longer belong in the list. */
+function useFacts({ redis, onGone, type: wanted }: TreeProps, rows: readonly TreeRow[]) {
+  const changes = useChangeCount();
+  const [known] = useState(
+    () => new Map<Bytes, { type: string; endMs: number; changes: number }>(),
+  );
+  const load = async ({ signal }: { signal?: AbortSignal }) => {
     const names = rows
-      .filter(({ kind, path }) => kind === "key" && (!known.has(path) || path === selected))
+      .filter(({ kind, path }) => kind === "key" && known.get(path)?.changes !== changes)
       .map(({ path }) => path);
     const replies = await redis.all(["TYPE", "PTTL"].flatMap((c) => names.map((n) => [c, n])));
+    if (signal?.aborted) return;
+    const gone: Bytes[] = [];
     for (const [n, name] of names.entries()) {
       const ttlMs = Number(replies[names.length + n].text);
-      const type = replies[n].kind === "status" ? replies[n].text : "none";
-      known.set(name, { type, endMs: ttlMs >= 0 ? Date.now() + ttlMs : 0 });
+      const type = replies[n].kind === "status" ? replies[n].text : "";
+      if (type === "none" || (type !== "" && wanted !== "" && type !== wanted)) gone.push(name);
+      else known.set(name, { type, endMs: ttlMs >= 0 ? Date.now() + ttlMs : 0, changes });
     }
-    return known;
+    if (gone.length > 0) onGone(gone);
   };
-  usePoll(load, [rows, version], null);
+  usePoll(load, [rows], null);
   return known;
 }
 
@@ -67,12 +74,14 @@ function moveFocus(event: KeyboardEvent): void {
 
 interface TreeProps extends KeysProps {
   names: readonly Bytes[];
+  /** The type that the search asks for, or "". */
+  type: string;
   isFlat: boolean;
   /** See `treeRows`. */
   shown: ReadonlyMap<Bytes, number>;
   setShown: (shown: ReadonlyMap<Bytes, number>) => void;
-  /** Searches for a pattern. Null if all keys have been found. */
-  narrow: ((pattern: Bytes) => void) | null;
+  /** Searches for a prefix. Null if all keys have been found. */
+  narrow: ((prefix: Bytes) => void) | null;
 }
 
 function Tree(props: TreeProps) {
@@ -95,7 +104,7 @@ function Tree(props: TreeProps) {
     <ul class="tree" onKeyDown={moveFocus}>
       {rows.map((row) => {
         const { kind, path, label } = row;
-        const { type = "none", endMs = 0 } = (kind === "key" && facts.get(path)) || {};
+        const { type = "", endMs = 0 } = (kind === "key" && facts.get(path)) || {};
         return (
           <li key={idOf(row)} style={{ "--depth": row.depth }}>
             <button
@@ -113,7 +122,7 @@ function Tree(props: TreeProps) {
               </bdi>
               {kind === "folder" && <small class="muted">{amount + count(row.count)}</small>}
               {endMs > Date.now() && <small class="muted">{duration(endMs - Date.now())}</small>}
-              {type !== "none" && <TypeBadge type={type} />}
+              {type !== "" && <TypeBadge type={type} />}
             </button>
             {row.isOpen && narrow !== null && (
               <Button
@@ -121,7 +130,7 @@ function Tree(props: TreeProps) {
                 kind="quiet"
                 icon="search"
                 label={`Search only in ${shortened(path, 60)}`}
-                onClick={() => narrow(`${literally(path)}*`)}
+                onClick={() => narrow(path)}
               />
             )}
           </li>
@@ -131,13 +140,17 @@ function Tree(props: TreeProps) {
   );
 }
 
-/** Runs one search step initially, and another on each `reload`. */
+/** Runs one search step initially, and another on each `searchFurther`. */
 function useScan({ redis, round }: KeysProps, search: Search) {
-  const state = useMemo(() => ({ scan: undefined as Scan | undefined }), [search, round]);
+  const state = useMemo(
+    () => ({ scan: undefined as Scan | undefined, isWanted: true }),
+    [search, round],
+  );
   const [isBusy, setBusy] = useState(true);
   const [, redraw] = useState<Scan>();
   const drawnMs = useRef(0);
   const step = async ({ signal }: { signal?: AbortSignal }) => {
+    if (!state.isWanted) return state.scan;
     setBusy(true);
     try {
       state.scan ??= await firstScan(redis, search);
@@ -148,23 +161,40 @@ function useScan({ redis, round }: KeysProps, search: Search) {
         drawnMs.current = Date.now();
         redraw(scan);
       }
+      if (!signal?.aborted) state.isWanted = false;
       return state.scan;
     } finally {
       if (!signal?.aborted) setBusy(false);
     }
   };
   const poll = usePoll(step, [state], null);
-  return { ...poll, data: state.scan?.names.size ? state.scan : poll.data, isBusy };
+  const searchFurther = () => {
+    state.isWanted = true;
+    poll.reload();
+  };
+  const data = state.scan?.names.size ? state.scan : poll.data;
+  return { ...poll, data, isBusy, searchFurther };
 }
 
 /** A deleted key cannot be found, but it can be opened by its name to see its past. */
-function OpenDeleted(props: Pick<KeysProps, "onSelect"> & { name: Bytes; found: Bytes[] }) {
-  const { name, found, onSelect } = props;
-  if (/^$|[:*]$/.test(name) || found.includes(name)) return null;
+function OpenDeleted(props: Pick<KeysProps, "onSelect"> & { search: Search; found: Bytes[] }) {
+  const { search, found, onSelect } = props;
+  const names = readingsOf(search.text);
+  if (search.isPattern || /^$|:$/.test(search.text) || names.some((one) => found.includes(one)))
+    return null;
   return (
-    <Button small icon="history" needs="status" onClick={() => onSelect(name)}>
+    <Button small icon="history" needs="status" onClick={() => onSelect(names[0])}>
       Open as a deleted key
     </Button>
+  );
+}
+
+/** The rules for the first match stand for all. A deletion stops at a key that they forbid. */
+function DeleteButton(props: { redis: Redis; first: Bytes; onClick: () => void }) {
+  const { redis, first, onClick } = props;
+  const lacks = (usePoll(() => redis.forKey(first), [first], null).data ?? redis).lacks("DEL");
+  return (
+    <Button small icon="trash" label="Delete the matching keys" lacks={lacks} onClick={onClick} />
   );
 }
 
@@ -178,29 +208,44 @@ function summaryOf({ cursors, skipped }: Scan, found: number): string {
 const layouts = [false, true].map((isFlat) => [isFlat, isFlat ? "List" : "Tree"] as const);
 
 export function Keys(props: KeysProps) {
-  const { redis, edits, onRefresh } = props;
-  const [search, setSearch] = useState<Search>({ text: "", type: "" });
+  const { redis, updates, onRestart } = props;
+  const [search, setSearch] = useState<Search>({ ...noFilter, type: "" });
   const [isFlat, setFlat] = useState(false);
   const [shown, setShown] = useState<TreeProps["shown"]>(new Map());
   const [isAsking, ask] = useState(false);
   const poll = useScan(props, search);
   const scan = poll.data;
   const names = useMemo(() => {
-    const all = new Set([...(scan?.names ?? []), ...edits.keys()]);
-    return sortedNames([...all].filter((name) => edits.get(name) !== false));
-  }, [scan?.names, edits]);
+    const added = [...updates.keys()].filter(matcherOf(search, "start").fits);
+    const all = new Set([...(scan?.names ?? []), ...added]);
+    return sortedNames([...all].filter((name) => updates.get(name) !== false));
+  }, [scan?.names, updates]);
+  const refresh = () => {
+    onRestart();
+    announceChange();
+  };
   const change = (changed: Partial<Search>) => {
     setSearch({ ...search, ...changed });
     setShown(new Map());
-    onRefresh();
+    onRestart();
   };
-  const find = (text: Bytes) => change({ text });
-  const narrow = scan?.cursors.size === 0 ? null : find;
-  const mayDelete = search.text !== "" && names.length > 1 && redis.permits("DEL");
+  const findIn = (prefix: Bytes) => change({ text: escaped(prefix), isPattern: false });
+  const narrow = scan?.cursors.size === 0 ? null : findIn;
+  const mayDelete = search.text !== "" && names.length > 1;
+  const mayMeanPattern = !search.isPattern && names.length === 0 && /[*?[]/.test(search.text);
   return (
     <section class="card keys" aria-label="Keys">
       <div class="toolbar">
-        <SearchField label="Prefix or pattern" initial={escaped(search.text)} onSearch={find} />
+        <SearchField
+          label="Prefix or pattern"
+          initial={search.text}
+          onSearch={(_, text) => change({ text })}
+        />
+        <FilterKind
+          literal="Prefix"
+          filter={search}
+          onValue={(isPattern) => change({ isPattern })}
+        />
       </div>
       <div class="toolbar">
         <Select
@@ -210,7 +255,7 @@ export function Keys(props: KeysProps) {
           options={[["", "All types"], ...typeOptions]}
         />
         <Tabs label="Layout" value={isFlat} onValue={setFlat} options={layouts} />
-        <Button icon="refresh" label="Refresh keys" onClick={onRefresh} />
+        <Button icon="refresh" label="Refresh keys" onClick={refresh} />
       </div>
       <Loaded poll={poll}>
         {() => (
@@ -218,6 +263,7 @@ export function Keys(props: KeysProps) {
             key={props.round}
             {...props}
             names={names}
+            type={search.type}
             isFlat={isFlat}
             shown={shown}
             setShown={setShown}
@@ -225,27 +271,28 @@ export function Keys(props: KeysProps) {
           />
         )}
       </Loaded>
+      {mayMeanPattern && (
+        <small class="muted">A prefix is literal. Choose Pattern for wildcards.</small>
+      )}
       {scan !== undefined && (
         <footer class="row">
           <small class="muted found" role="status">
             {summaryOf(scan, names.length)}
           </small>
           {narrow !== null && names.length < namesMax && (
-            <Button small disabled={poll.isBusy} onClick={poll.reload}>
+            <Button small disabled={poll.isBusy} onClick={poll.searchFurther}>
               {poll.isBusy && <span class="spinner" />} Search further
             </Button>
           )}
-          <OpenDeleted name={search.text} found={names} onSelect={props.onSelect} />
-          {mayDelete && (
-            <Button small icon="trash" label="Delete the matching keys" onClick={() => ask(true)} />
-          )}
+          <OpenDeleted search={search} found={names} onSelect={props.onSelect} />
+          {mayDelete && <DeleteButton redis={redis} first={names[0]} onClick={() => ask(true)} />}
         </footer>
       )}
       {isAsking && (
         <DeleteMatches
           redis={redis}
           search={search}
-          onDone={onRefresh}
+          onDone={onRestart}
           onClose={() => ask(false)}
         />
       )}

@@ -5,10 +5,11 @@
 import type { ComponentChildren, ComponentType } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { usePoll } from "../../api/poll.ts";
-import { Button, Field } from "../../ui/controls.tsx";
+import { Button, Field, Tabs } from "../../ui/controls.tsx";
 import { Page } from "../../ui/layout.tsx";
 import { Loaded } from "../../ui/states.tsx";
 import { type Bytes, unescaped } from "./bytes.ts";
+import type { Filter } from "./filter.ts";
 import { dataService, type Redis } from "./redis.ts";
 
 /** A page that runs commands. Its view appears once the groups and the commands are known. */
@@ -38,7 +39,8 @@ export function useReload(poll: { reload(): void }, version: number): void {
 interface SearchProps {
   label: string;
   initial?: string;
-  onSearch: (text: Bytes) => void;
+  /** Receives the bytes that the text means with its escapes, and the text as typed. */
+  onSearch: (bytes: Bytes, typed: string) => void;
 }
 
 /** Searches when Enter is pressed or the field is cleared. */
@@ -48,17 +50,37 @@ export function SearchField({ label, initial = "", onSearch }: SearchProps) {
   useLayoutEffect(() => setText(initial), [initial]);
   const submit = (event: Event) => {
     event.preventDefault();
-    onSearch(unescaped(text));
+    onSearch(unescaped(text), text);
   };
   const edit = (edited: string) => {
     setText(edited);
-    if (edited === "") onSearch("");
+    if (edited === "") onSearch("", "");
   };
   return (
     <form class="search" onSubmit={submit}>
       <Field type="search" label={label} placeholder={label} value={text} onValue={edit} />
       <Button submit icon="search" label="Search" />
     </form>
+  );
+}
+
+/** Chooses how a search reads its text. @param props.literal - The name of the default. */
+export function FilterKind(props: {
+  literal: string;
+  filter: Filter;
+  onValue: (isPattern: boolean) => void;
+}) {
+  const options = [
+    [false, props.literal],
+    [true, "Pattern"],
+  ] as const;
+  return (
+    <Tabs
+      label="Match by"
+      value={props.filter.isPattern}
+      onValue={props.onValue}
+      options={options}
+    />
   );
 }
 

@@ -7,6 +7,7 @@ import * as proto from "../../../src/proto/strongroom/admin/v1/past_pb.ts";
 import { clientOf } from "../../api/client.ts";
 import { type Group, useHealth } from "../../api/health.ts";
 import { type Problem, problemOf, sentence } from "../../api/problem.ts";
+import { Clipped } from "../../ui/clipped.tsx";
 import { Button, Field } from "../../ui/controls.tsx";
 import { ChangeDialog, Dialog, type Outcome } from "../../ui/dialog.tsx";
 import { bytes, parseTime, percent, plural, time } from "../../ui/format.ts";
@@ -15,7 +16,7 @@ import { ProblemBanner } from "../../ui/states.tsx";
 import { Table } from "../../ui/table.tsx";
 import { type Bytes, escaped, fromArray, shortened, toArray, unescaped } from "./bytes.ts";
 import { typedFor } from "./forms.tsx";
-import type { Redis } from "./redis.ts";
+import { type Expectation, type Redis, wireExpectation } from "./redis.ts";
 import { TypeBadge } from "./type-badge.tsx";
 import { ValueField } from "./value.tsx";
 
@@ -32,11 +33,14 @@ const columnTitles: Readonly<Record<string, readonly string[]>> = {
   stream: ["ID", "Fields"],
   set: ["Member"],
   list: ["Element"],
+  "MBbloom--": ["Parameter", "Value"],
 };
 
 interface PastProps {
   redis: Redis;
   name: Bytes;
+  /** What the page shows of the key now, or null if the key does not exist. */
+  current: readonly Expectation[] | null;
   /** Called with the name under which the value was put back. */
   onRestored: (name: Bytes) => void;
   onClose: () => void;
@@ -84,7 +88,12 @@ function PastValue({ found: { timeMs, value } }: { found: Found }) {
     title,
     cell: ({ cells }: (typeof rows)[number]) => {
       const own = cells.slice(n, n === titles.length - 1 ? undefined : n + 1);
-      return <bdi class="datum mono">{own.map((cell) => shortened(cell, 300)).join(" ")}</bdi>;
+      const text = own.map((cell) => shortened(cell, Infinity)).join(" ");
+      return (
+        <span class="clipped mono">
+          <Clipped text={text} max={300} />
+        </span>
+      );
     },
   }));
   return (
@@ -112,15 +121,17 @@ function PastValue({ found: { timeMs, value } }: { found: Found }) {
   );
 }
 
-function PutBack({ redis, name, onRestored, onClose, found }: PastProps & { found: Found }) {
+function PutBack(props: PastProps & { found: Found }) {
+  const { redis, name, current, onRestored, onClose, found } = props;
   const { timeMs, value } = found;
   const [target, setTarget] = useState(escaped(name));
   const { follow, bar } = useReplay();
   const to = unescaped(target);
-  const replace = to === name;
+  const replace = to === name && current !== null;
   const run = async (): Promise<Outcome> => {
     const what = { database: redis.database, keys: [toArray(name)], to: toArray(to) };
-    const request = { ...what, moment: { timeMs: BigInt(timeMs) }, replace, revive: true };
+    const expect = replace ? current.map(wireExpectation) : [];
+    const request = { ...what, moment: { timeMs: BigInt(timeMs) }, replace, expect, revive: true };
     const result = await follow((options) => pastService.restorePastKeys(request, options));
     if (result.existing > 0n) throw new Error("A key with this name already exists");
     if (result.restored === 0n) throw new Error(result.failure || "The key has been erased");
@@ -222,7 +233,7 @@ export function Past(props: PastProps) {
       {found !== undefined && <PastValue found={found} />}
       {found !== undefined && found.value.type !== "none" && (
         <footer class="row end">
-          <Button disabled={!redis.permits("RESTORE")} onClick={() => setConfirming(true)}>
+          <Button lacks={redis.lacks("RESTORE")} onClick={() => setConfirming(true)}>
             Put back…
           </Button>
         </footer>

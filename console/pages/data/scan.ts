@@ -3,11 +3,10 @@
  * @module
  */
 import type { Bytes } from "./bytes.ts";
-import { dataService, isCut, type Redis } from "./redis.ts";
-import { patternOf } from "./tree.ts";
+import { type Filter, matcherOf, readingsOf } from "./filter.ts";
+import { dataService, isCut, type Redis, type Reply } from "./redis.ts";
 
-export interface Search {
-  readonly text: Bytes;
+export interface Search extends Filter {
   /** "": any. */
   readonly type: string;
 }
@@ -29,19 +28,23 @@ const nameBytesMax = 64 * 1024;
 const cursorEnd = 2 ** 32;
 
 /** A key that matches the search exactly is found immediately, even among billions of keys. */
-export async function firstScan(redis: Redis, { text, type }: Search): Promise<Scan> {
-  const [found] = text === "" ? [] : await redis.all([["TYPE", text]]);
-  const fits = found?.kind === "status" && found.text !== "none" && ["", found.text].includes(type);
+export async function firstScan(redis: Redis, { text, isPattern, type }: Search): Promise<Scan> {
+  const exact = text === "" || isPattern ? [] : readingsOf(text);
+  const types = await redis.all(exact.map((name) => ["TYPE", name]));
+  const fits = ({ kind, text: found }: Reply) =>
+    kind === "status" && found !== "none" && ["", found].includes(type);
   const cursors = new Map(redis.info.groups.map((group) => [group, "0"]));
-  return { names: new Set(fits ? [text] : []), cursors, skipped: 0 };
+  return { names: new Set(exact.filter((_, n) => fits(types[n]))), cursors, skipped: 0 };
 }
 
 async function scanPage(redis: Redis, search: Search, group: number, cursor: Bytes) {
-  const filters = ["MATCH", patternOf(search.text), ...(search.type ? ["TYPE", search.type] : [])];
-  const words = ["SCAN", cursor, "COUNT", keysPerCall, ...filters];
-  const [next, keys] = (await redis.one(words, { group, stringBytesMax: nameBytesMax })).items;
+  const { pattern, fits } = matcherOf(search, "start");
+  const filters = ["MATCH", pattern, ...(search.type ? ["TYPE", search.type] : [])];
+  const wordsFor = (count: number) => ["SCAN", cursor, "COUNT", count, ...filters];
+  const options = { group, previewBytes: nameBytesMax };
+  const [next, keys] = (await redis.page(wordsFor, keysPerCall, options)).items;
   const names = keys.items.filter((key) => !isCut(key)).map(({ text }) => text);
-  return { names, skipped: keys.length - names.length, next: next.text };
+  return { names: names.filter(fits), skipped: keys.length - names.length, next: next.text };
 }
 
 async function scanGroup(redis: Redis, search: Search, scan: Scan, group: number): Promise<Scan> {
@@ -61,7 +64,7 @@ async function requireSameSlots(layout: string): Promise<void> {
 }
 
 /**
- * Yields all keys that match the pattern of a search, a page at a time, without keeping them.
+ * Yields all keys that match a search, a page at a time, without keeping them.
  * `part` is the completed fraction, which is 1 for the last page. The groups take turns.
  * @throws instead of the last page if slots have moved, because the pages may then be incomplete.
  */

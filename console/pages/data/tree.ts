@@ -61,11 +61,3 @@ const collator = new Intl.Collator("en", { numeric: true });
 
 /** Sorts `user:2` before `user:10`. */
 export const sortedNames = (names: Iterable<Bytes>): Bytes[] => [...names].sort(collator.compare);
-
-/** A pattern that matches only these bytes. */
-export const literally = (bytes: Bytes): Bytes => bytes.replace(/[*?[\]\\]/g, "\\$&");
-
-/** A search without a wildcard is a prefix search. */
-export function patternOf(search: Bytes): Bytes {
-  return /[*?[]/.test(search) ? search : `${literally(search)}*`;
-}

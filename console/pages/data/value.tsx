@@ -7,44 +7,49 @@ import { Field, Tabs } from "../../ui/controls.tsx";
 import { bytes as size } from "../../ui/format.ts";
 import { type Bytes, type Format, formatOf, formats, mayWrap } from "./bytes.ts";
 
-interface ValueProps {
+/** The whole state of a value's editor: the text that it shows, and the bytes that this means. */
+export interface Draft {
+  readonly format: Format;
+  /** The bytes from which the text was made. */
+  readonly base: Bytes;
+  readonly text: string;
+  /** The bytes, or the reason why the text is invalid. */
+  readonly value: Bytes | Error;
+}
+
+export function draftOf(base: Bytes, format = formatOf(base)): Draft {
+  return { format, base, text: format.show(base), value: base };
+}
+
+function edited(draft: Draft, text: string): Draft {
+  try {
+    return { ...draft, text, value: draft.format.read(text, draft.base) };
+  } catch (error) {
+    return { ...draft, text, value: error as Error };
+  }
+}
+
+interface EditorProps {
   label: string;
-  /** Later changes to this value are ignored. */
-  initial: Bytes;
-  /**
-   * Receives the bytes, or the reason why the text is invalid. If absent, the value is read-only.
-   */
-  onValue?: ((value: Bytes | Error) => void) | undefined;
+  draft: Draft;
+  onDraft: (draft: Draft) => void;
+  readOnly?: boolean;
   rows?: number;
 }
 
-export function ValueField({ label, initial, onValue, rows = 8 }: ValueProps) {
-  const begin = (format: Format, base: Bytes) => {
-    return { format, base, text: format.show(base), value: base as Bytes | Error };
-  };
-  const [state, setState] = useState(() => begin(formatOf(initial), initial));
-  const { format, base, text, value } = state;
+export function ValueEditor({ label, draft, onDraft, readOnly = false, rows = 8 }: EditorProps) {
+  const { format, text, value } = draft;
   const usable = useMemo(() => {
     const fits = (one: Format) => typeof value === "string" && one.shows(value);
     return formats.filter((one) => one === format || fits(one));
   }, [format, value]);
-  const edit = (edited: string) => {
-    let read: Bytes | Error;
-    try {
-      read = format.read(edited, base);
-    } catch (error) {
-      read = error as Error;
-    }
-    setState({ ...state, text: edited, value: read });
-    onValue?.(read);
-  };
   return (
     <div class="value-field">
       <Field
         mono
         value={text}
-        onValue={edit}
-        readOnly={onValue === undefined}
+        onValue={(typed) => onDraft(edited(draft, typed))}
+        readOnly={readOnly}
         label={label}
         rows={rows}
         wrap={mayWrap(text) ? "soft" : "off"}
@@ -55,9 +60,15 @@ export function ValueField({ label, initial, onValue, rows = 8 }: ValueProps) {
       <Tabs
         label={`Format of: ${label}`}
         value={format}
-        onValue={(next) => typeof value === "string" && setState(begin(next, value))}
+        onValue={(next) => typeof value === "string" && onDraft(draftOf(value, next))}
         options={usable.map((one) => [one, one.name] as const)}
       />
     </div>
   );
+}
+
+/** A read-only value. Later changes to `initial` are ignored. */
+export function ValueField(props: Pick<EditorProps, "label" | "rows"> & { initial: Bytes }) {
+  const [draft, setDraft] = useState(() => draftOf(props.initial));
+  return <ValueEditor readOnly {...props} draft={draft} onDraft={setDraft} />;
 }

@@ -5,9 +5,10 @@
 import { useState } from "preact/hooks";
 import { Button, Field, Select } from "../../ui/controls.tsx";
 import { ChangeDialog } from "../../ui/dialog.tsx";
-import { type Bytes, shortened, unescaped, wordsOf } from "../data/bytes.ts";
+import { type Bytes, quotedWordsOf, shortened, unescaped, wordsOf } from "../data/bytes.ts";
 import { typedFor } from "../data/forms.tsx";
 import type { Redis, Words } from "../data/redis.ts";
+import type { Index } from "./indexes.ts";
 
 interface NewField {
   readonly id: number;
@@ -38,6 +39,18 @@ function fieldWords({ name, type, options, metric }: NewField, keyType: string):
   const start = keyType === "JSON" ? [path, "AS", alias, type] : [source, type];
   if (type !== "VECTOR") return [...start, ...wordsOf(options)];
   return [...start, "HNSW", 6, "TYPE", "FLOAT32", "DIM", options, "DISTANCE_METRIC", metric];
+}
+
+/** The page shows a prefix as `app:*`, so a final star is not part of it, unless it is quoted. */
+function prefixesIn(text: string): Bytes[] {
+  return quotedWordsOf(text).map(({ bytes, isQuoted }) => {
+    const prefix = isQuoted ? bytes : bytes.replace(/\*$/, "");
+    if (isQuoted || !prefix.includes("*")) return prefix;
+    throw new Error(
+      `An index takes prefixes, not patterns such as ${shortened(bytes, 60)}. ` +
+        "Put a prefix in quotes if its star is part of the names",
+    );
+  });
 }
 
 function FieldRow(props: { field: NewField; number: number; set: (to: NewField | null) => void }) {
@@ -91,13 +104,14 @@ export function NewIndex({ redis, onDone, onClose }: ChangeProps) {
   const [prefixText, setPrefixText] = useState("");
   const [fields, setFields] = useState([blank(0)]);
   const run = async () => {
-    const prefixes = wordsOf(prefixText);
+    const prefixes = prefixesIn(prefixText);
     const command = [
       ...["FT.CREATE", unescaped(name), "ON", keyType],
       ...(prefixes.length === 0 ? [] : ["PREFIX", prefixes.length, ...prefixes]),
       ...["SCHEMA", ...fields.flatMap((field) => fieldWords(field, keyType))],
     ];
-    await redis.change({ commands: [command] });
+    // FT.CREATE fails if the name is taken.
+    await redis.change({ commands: [command], expect: [] });
     onDone(unescaped(name));
     return "Created the index. It is being built in the background.";
   };
@@ -113,7 +127,7 @@ export function NewIndex({ redis, onDone, onClose }: ChangeProps) {
       <Field
         mono
         label="Key prefixes"
-        hint="Separate them with spaces. Without a prefix, the index covers all keys."
+        hint="For example: app: or app:*. Separate them with spaces. Without a prefix, the index covers all keys."
         value={prefixText}
         onValue={setPrefixText}
       />
@@ -138,11 +152,17 @@ const documentChoices = [
   [true, "Delete the indexed documents too"],
 ] as const;
 
-export function DropIndex({ redis, name, onDone, onClose }: ChangeProps & { name: Bytes }) {
+export function DropIndex({
+  redis,
+  index,
+  onClose,
+}: Omit<ChangeProps, "onDone"> & { index: Index }) {
+  // The page keeps polling, so the index is taken as it was when the dialog opened.
+  const [{ name, info }] = useState(index);
   const [deletes, setDeletes] = useState(false);
   const run = async () => {
-    await redis.change({ commands: [["FT.DROPINDEX", name, ...(deletes ? ["DD"] : [])]] });
-    onDone(name);
+    const expect = typeof info === "string" ? [] : [{ read: ["FT.INFO", name], reply: info.seen }];
+    await redis.change({ commands: [["FT.DROPINDEX", name, ...(deletes ? ["DD"] : [])]], expect });
     return deletes ? "Dropped the index, and deleted its documents." : "Dropped the index.";
   };
   return (

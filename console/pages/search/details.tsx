@@ -2,17 +2,22 @@
  * One index: its definition, its state and its schema.
  * @module
  */
+import { Clipped } from "../../ui/clipped.tsx";
 import { Opener } from "../../ui/dialog.tsx";
 import { count, percent, plural } from "../../ui/format.ts";
 import { Badge, Banner, Card, Facts, Progress } from "../../ui/layout.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
-import { type Bytes, quoted, shortened } from "../data/bytes.ts";
+import { type Bytes, escaped, quoted, shortened } from "../data/bytes.ts";
 import { KeyLink } from "../data/key-link.tsx";
 import type { Redis } from "../data/redis.ts";
 import { DropIndex } from "./changes.tsx";
 import type { Index, IndexField, IndexInfo } from "./indexes.ts";
 
-const code = (text: Bytes) => <bdi class="mono">{shortened(text, 200)}</bdi>;
+const code = (text: Bytes) => (
+  <span class="mono">
+    <Clipped text={shortened(text, Infinity)} max={200} />
+  </span>
+);
 const word = (text: Bytes): string => (/^[\w.]+$/.test(text) ? text : quoted(text));
 
 const fieldColumns: readonly Column<IndexField>[] = [
@@ -22,8 +27,11 @@ const fieldColumns: readonly Column<IndexField>[] = [
   { title: "Options", cell: ({ options }) => <code>{options.map(word).join(" ")}</code> },
 ];
 
+/** As New index accepts them: a prefix with special characters is quoted. */
 export const prefixesOf = ({ prefixes }: IndexInfo): string =>
-  prefixes.map((prefix) => `${prefix === "" ? "" : shortened(prefix, 60)}*`).join(", ");
+  prefixes
+    .map((prefix) => (/[ *"'\\]/.test(escaped(prefix)) ? quoted(prefix) : `${escaped(prefix)}*`))
+    .join(", ");
 
 function Problems({ info }: { info: IndexInfo }) {
   const { state, progress, failures, lastFailure } = info;
@@ -50,7 +58,7 @@ function Problems({ info }: { info: IndexInfo }) {
           {lastFailure !== null && (
             <p>
               The latest is <KeyLink database={0} name={lastFailure.key} />:{" "}
-              {shortened(lastFailure.reason, 400)}
+              <Clipped text={escaped(lastFailure.reason)} max={400} />
             </p>
           )}
         </Banner>
@@ -67,7 +75,12 @@ function Definition({ info }: { info: IndexInfo }) {
       <Problems info={info} />
       <Facts
         rows={[
-          [covered, <code key="prefixes">{prefixesOf(info)}</code>],
+          [
+            covered,
+            <code key="prefixes">
+              <Clipped text={prefixesOf(info)} max={400} />
+            </code>,
+          ],
           ...filter,
           ["Queries since the node started", count(info.queries)],
         ]}
@@ -83,22 +96,25 @@ function Definition({ info }: { info: IndexInfo }) {
   );
 }
 
-export function IndexDetails(props: { redis: Redis; index: Index; onDropped: () => void }) {
-  const { redis, index, onDropped } = props;
+export function IndexDetails({ redis, index }: { redis: Redis; index: Index }) {
   const { name, info } = index;
   const drop = (
     <Opener
       small
       icon="trash"
-      disabled={!redis.permits("FT.DROPINDEX")}
-      dialog={(close) => <DropIndex redis={redis} name={name} onDone={onDropped} onClose={close} />}
+      lacks={redis.lacks("FT.DROPINDEX")}
+      dialog={(close) => <DropIndex redis={redis} index={index} onClose={close} />}
     >
       Drop index
     </Opener>
   );
   return (
     <Card title={`Index ${shortened(name, 120)}`} actions={drop}>
-      {typeof info === "string" ? <Banner tone="bad" title={info} /> : <Definition info={info} />}
+      {typeof info === "string" ? (
+        <Banner quotes tone="bad" title={info} />
+      ) : (
+        <Definition info={info} />
+      )}
     </Card>
   );
 }

@@ -3,7 +3,7 @@
  * @module
  */
 import { type Bytes, escaped } from "../data/bytes.ts";
-import { fieldsOf, type Redis, type Reply } from "../data/redis.ts";
+import { fieldsOf, onlyFields, type Redis, type Reply } from "../data/redis.ts";
 
 export interface IndexField {
   /** The name in queries. */
@@ -29,6 +29,8 @@ export interface IndexInfo {
   /** The number of documents that cannot be indexed. */
   readonly failures: number;
   readonly lastFailure: { readonly key: Bytes; readonly reason: Bytes } | null;
+  /** The reply of FT.INFO as a change expects it: the definition, without the statistics. */
+  readonly seen: Reply;
 }
 
 export interface Index {
@@ -45,7 +47,6 @@ function fieldOf({ items }: Reply): IndexField {
 
 function infoOf(reply: Reply): IndexInfo | string {
   if (reply.kind === "error") return escaped(reply.text);
-  if (isIncomplete(reply)) return "The description of this index is too long to be shown.";
   const info = fieldsOf(reply);
   const section = (name: string) => fieldsOf(info.get(name) as Reply);
   const number = (name: string): number => Number(info.get(name)?.text);
@@ -67,21 +68,14 @@ function infoOf(reply: Reply): IndexInfo | string {
     queries: number("number_of_uses"),
     failures: number("hash_indexing_failures"),
     lastFailure: reason === "N/A" ? null : { key, reason },
+    seen: onlyFields(reply, "index_name", "index_definition", "attributes"),
   };
-}
-
-/** True if the node has truncated an array of the reply. */
-function isIncomplete({ kind, items, length }: Reply): boolean {
-  return kind === "array" && (items.length < length || items.some(isIncomplete));
 }
 
 /** Sorted by name. @throws the error of FT._LIST. */
 export async function loadIndexes(redis: Redis): Promise<Index[]> {
   const names = (await redis.one(["FT._LIST"])).items.map(({ text }) => text).sort();
   const replies = await redis.all(names.map((name) => ["FT.INFO", name]));
-  // The replies of one call share a size limit.
-  for (const [n, name] of names.entries())
-    if (isIncomplete(replies[n])) [replies[n]] = await redis.all([["FT.INFO", name]]);
   return names.map((name, n) => ({ name, info: infoOf(replies[n]) }));
 }
 

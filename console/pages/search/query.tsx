@@ -12,7 +12,7 @@ import { type Column, Table } from "../../ui/table.tsx";
 import { type Bytes, shortened } from "../data/bytes.ts";
 import { KeyLink } from "../data/key-link.tsx";
 import { Pager } from "../data/parts.tsx";
-import type { Redis } from "../data/redis.ts";
+import { excerpt, isCut, type Redis } from "../data/redis.ts";
 import type { IndexInfo } from "./indexes.ts";
 import {
   type Hit,
@@ -128,16 +128,27 @@ function columnsOf(results: Results, onSimilar: ((key: Bytes) => void) | null): 
     title: `@${shortened(name, 40)}`,
     cell: (hit: Hit) => {
       const value = hit.values.get(name);
-      return value ? <bdi class="datum">{shortened(value.text, 300)}</bdi> : "–";
+      return value ? <bdi class="datum">{excerpt(value, 300)}</bdi> : "–";
     },
   }));
+  const named = ({ key }: Hit) =>
+    isCut(key) ? (
+      <bdi class="mono">{excerpt(key, 120)}</bdi>
+    ) : (
+      <KeyLink database={0} name={key.text} />
+    );
   const similar = ({ key }: Hit) => (
-    <Button small label={`Similar to ${shortened(key, 60)}`} onClick={() => onSimilar?.(key)}>
+    <Button
+      small
+      label={`Similar to ${excerpt(key, 60)}`}
+      disabled={isCut(key)}
+      onClick={() => onSimilar?.(key.text)}
+    >
       Similar
     </Button>
   );
   return [
-    { title: "Key", cell: ({ key }) => <KeyLink database={0} name={key} /> },
+    { title: "Key", cell: named },
     { ...rank, kind: "number" },
     ...values,
     ...(onSimilar === null ? [] : [{ title: "Actions", kind: "actions", cell: similar } as const]),
@@ -181,10 +192,16 @@ export function QueryCard({ redis, name, info, submitted, submit }: QueryProps) 
               label="Results"
               columns={columnsOf(results, vectorField === undefined ? null : findSimilar)}
               rows={results.hits}
-              rowKey={({ key }) => key}
+              rowKey={({ key }) => key.text}
               empty="No document matches."
             />
+            {results.omittedFields > 0 && (
+              <p class="muted">
+                Not shown: {plural(results.omittedFields, "more field")}. Open a key to see all.
+              </p>
+            )}
             <Pager
+              isEmpty={results.hits.length === 0}
               path={path}
               setPath={(next) => submit({ query, path: next })}
               next={(page + 1) * hitsPerPage < results.total ? "" : null}

@@ -22,7 +22,7 @@ export interface Query {
 }
 
 export interface Hit {
-  readonly key: Bytes;
+  readonly key: Reply;
   readonly score: number;
   readonly values: ReadonlyMap<Bytes, Reply>;
 }
@@ -33,12 +33,14 @@ export interface Results {
   /** The names of the returned values. A distance comes first. */
   readonly columns: readonly Bytes[];
   readonly hasDistance: boolean;
+  /** The number of fields, other than vectors, that have no column. */
+  readonly omittedFields: number;
 }
 
 export const hitsPerPage = 20;
 const columnsMax = 6;
-/** The longest name of an indexed key. */
-const stringBytesMax = 64 * 1024;
+/** Small enough for all names and values of a page to fit into one response. */
+const previewBytes = 12 * 1024;
 
 /** The names of the parameters in a query. `$weight: 2` is an attribute instead. */
 export function parameterNames(text: string): string[] {
@@ -124,7 +126,8 @@ export async function runQuery(
   for (const name of parameterNames(query.text))
     parameters.push(name, await parameterBytes(redis, info, query, name));
   const distance = distanceName(query.text);
-  const shown = info.fields.filter(({ type }) => type !== "VECTOR").slice(0, columnsMax);
+  const readable = info.fields.filter(({ type }) => type !== "VECTOR");
+  const shown = readable.slice(0, columnsMax);
   const columns = [...(distance === null ? [] : [distance]), ...shown.map(({ name }) => name)];
   const direction = query.sortBy !== "" && query.isDescending ? "DESC" : "ASC";
   const sortBy = query.sortBy || distance;
@@ -134,14 +137,21 @@ export async function runQuery(
     ...(sortBy === null ? [] : ["SORTBY", sortBy, direction]),
     ...(parameters.length === 0 ? [] : ["PARAMS", parameters.length, ...parameters]),
   ];
-  const [total, ...items] = (await redis.one(words, { stringBytesMax })).items;
+  const [total, ...items] = (await redis.one(words, { previewBytes })).items;
   const hits: Hit[] = [];
   const hasValues = columns.length > 0;
   for (let at = 0; at < items.length; at += hasValues ? 3 : 2) {
     const values = hasValues ? fieldsOf(items[at + 2]) : new Map();
-    hits.push({ key: items[at].text, score: Number(items[at + 1].text), values });
+    hits.push({ key: items[at], score: Number(items[at + 1].text), values });
   }
-  return { total: Number(total.text), hits, columns, hasDistance: distance !== null };
+  const omittedFields = readable.length - shown.length;
+  return {
+    total: Number(total.text),
+    hits,
+    columns,
+    hasDistance: distance !== null,
+    omittedFields,
+  };
 }
 
 /** The query for the documents whose vectors are nearest to that of a key. */

@@ -64,23 +64,19 @@ function NoIndexes() {
 }
 
 function Indexes({ info }: Pick<Redis, "info">) {
-  const redis = useMemo(() => new Redis(info, 0), []);
+  const redis = useMemo(() => new Redis(info, 0), [info]);
   const [view, setView] = useKeptState("search", { name: "", submitted: everything });
   const [isBuilding, setBuilding] = useState(false);
   const poll = usePoll(() => loadIndexes(redis), [], isBuilding ? 1000 : 5000);
   const builds = ({ info: one }: Index) => typeof one !== "string" && one.state === "building";
   useEffect(() => setBuilding(poll.data?.some(builds) === true), [poll.data]);
   const select = (name: Bytes) => setView({ name, submitted: everything });
-  const created = (name: Bytes) => {
-    select(name);
-    poll.reload();
-  };
   const create = (
     <Opener
       kind="primary"
       icon="plus"
-      disabled={!redis.permits("FT.CREATE")}
-      dialog={(close) => <NewIndex redis={redis} onDone={created} onClose={close} />}
+      lacks={redis.lacks("FT.CREATE")}
+      dialog={(close) => <NewIndex redis={redis} onDone={select} onClose={close} />}
     >
       New index
     </Opener>
@@ -100,7 +96,7 @@ function Indexes({ info }: Pick<Redis, "info">) {
             empty="No indexes"
           />
         </Card>
-        <IndexDetails key={`index ${name}`} redis={redis} index={index} onDropped={poll.reload} />
+        <IndexDetails key={`index ${name}`} redis={redis} index={index} />
         {typeof details !== "string" && details.state === "ready" && (
           <QueryCard
             key={`query ${name}`}

@@ -49,6 +49,7 @@ export function dataInfo(
     groups: [...new Set([own, ...all.map(({ group }) => group)])],
     nodes: nodesOf(view),
     commands,
+    unrestricted: user?.unrestricted === true && all.length <= 1,
     slotLayout: all.map(({ group, slots }) => `${group}:${formatSlots(slots)}`).join(" "),
   };
 }
