@@ -1,4 +1,5 @@
-// Goal: the console reaches the data of all groups after all their leaders have failed.
+// Goal: the console reaches the data of all groups after all their leaders have failed, and a
+// change that began before the failure is checked against the new leader's data.
 // Method: Chromium drives the pages of a follower, in a real cluster with two groups.
 // @module-tag chromium
 // @module-tag etcd
@@ -33,13 +34,30 @@ test("data: a follower finds the new leader of each group", async () => {
   await visitor.logIn("ann", "secret");
   await visitor.go("Data");
   await visitor.sees("Found: 2 keys");
+  await data.choose("a");
+  await expect.poll(() => data.value.inputValue()).toBe("3");
+  await data.value.fill("30");
   await Promise.all(leaders.map((leader) => cluster.kill(leader)));
   // A call waits for a new leader, but a slow machine may need longer.
   await expect.poll(() => data.run("mget a")).toBe('1) "3"');
   await expect.poll(() => data.run("get c")).toBe('"2"');
+  await data.save("30", "40");
   expect([await data.run("incr a"), await data.run("incr c")]).toEqual([
-    "(integer) 4",
+    "(integer) 41",
     "(integer) 3",
+  ]);
+  await expect.poll(() => data.value.inputValue()).toBe("41");
+  await visitor.settles();
+  await visitor.press("Delete key");
+  await call(groups[1].find((node) => node !== leaders[1]) as ListedProcess, "incr a");
+  const typed = { "Type “a” to confirm": "a" };
+  await data.refused(typed, "Delete", "another client has changed the data");
+  // The slot of b belongs to the first group.
+  await visitor.press("Rename");
+  await data.submit({ Name: "b" }, "Rename");
+  expect([await call(follower, "get b"), await data.run("exists a")]).toEqual([
+    "42",
+    "(integer) 0",
   ]);
   expect(visitor.faults).toEqual([]);
 });

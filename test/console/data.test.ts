@@ -271,6 +271,7 @@ test("data: the keyboard reaches each key, and a deletion needs the typed name",
   await page.getByRole("button", { name: "Refresh keys" }).focus();
   for (const key of ["Tab", "End", "Enter"]) await page.keyboard.press(key);
   await visitor.sees(/^130$/, page.locator(".entry.key"));
+  await visitor.press("Pattern");
   await root.search("Prefix or pattern", "session:1?");
   await visitor.sees("Found: 10 keys");
   await visitor.press("Delete the matching keys");

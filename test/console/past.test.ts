@@ -39,6 +39,7 @@ beforeAll(async () => {
   await call('JSON.SET order:1 $ {"state":"paid"}');
   await call("XADD events 1-1 kind login");
   await call("SADD tags red");
+  await call("BF.INSERT seen CAPACITY 77 ITEMS a");
   await redis.set("note", Buffer.from("\x1b[2J\xff", "latin1"));
   await redis.rpush("long", ...Array.from({ length: 1500 }, (_, n) => n));
   await call("SET session:1 token");
@@ -109,6 +110,13 @@ test("past: the console puts back a changed key and a deleted one", async () => 
   await visitor.sees("gold", visitor.dialog);
   await visitor.inspect("past");
   await visitor.press("Put back…");
+  await call("HSET user:7 plan silver");
+  const typed = { "Type “user:7” to confirm": "user:7" };
+  await data.refused(typed, "Put back", "another client has changed the data");
+  await visitor.sees("silver");
+  await visitor.press("Past");
+  await show(moment);
+  await visitor.press("Put back…");
   await data.confirm("user:7", "Put back");
   await visitor.sees("gold");
   await data.search("Prefix or pattern", "order:1");
@@ -120,6 +128,10 @@ test("past: the console puts back a changed key and a deleted one", async () => 
   await data.submit({ Name: "order:copy" }, "Put back");
   await visitor.page.getByRole("heading", { name: "order:copy" }).waitFor();
   expect(await call("JSON.GET order:copy")).toBe('{"state":"paid"}');
+  await data.open("seen");
+  await visitor.press("Past");
+  await show(moment);
+  await visitor.dialog.getByRole("row", { name: "capacity 77" }).waitFor();
   await visitor.close();
 });
 

@@ -6,7 +6,7 @@
 import { execSync } from "node:child_process";
 import { join } from "node:path";
 import { AxeBuilder } from "@axe-core/playwright";
-import { type Browser, chromium, type Locator, type Page } from "playwright-core";
+import { type Browser, chromium, type Locator, type Page, type Request } from "playwright-core";
 import { afterAll, expect } from "vitest";
 import { NodeDisk } from "../../src/platform/disk/disk.ts";
 import { sized } from "../../src/platform/testing/sized.ts";
@@ -35,10 +35,14 @@ export class Visitor {
   readonly page: Page;
   /** Uncaught errors and violations of the Content Security Policy. */
   readonly faults: string[] = [];
+  private readonly calls = new Set<Request>();
 
   private constructor(page: Page) {
     this.page = page;
     page.on("pageerror", (error) => this.faults.push(String(error)));
+    page.on("request", (request) => this.calls.add(request));
+    page.on("requestfinished", (request) => this.calls.delete(request));
+    page.on("requestfailed", (request) => this.calls.delete(request));
     page.on("console", (message) => {
       if (/Content.Security.Policy|Trusted/i.test(message.text())) this.faults.push(message.text());
     });
@@ -89,6 +93,13 @@ export class Visitor {
   /** Waits until the text is visible. */
   sees(text: string | RegExp, within: Page | Locator = this.page): Promise<void> {
     return within.getByText(text).filter({ visible: true }).first().waitFor();
+  }
+
+  /** Waits until the page has drawn the responses to all its calls, and makes no further call. */
+  async settles(): Promise<void> {
+    const drawn = "new Promise((end) => requestAnimationFrame(() => setTimeout(end)))";
+    for (let quiet = 0; quiet < 3; quiet = this.calls.size === 0 ? quiet + 1 : 0)
+      await this.page.evaluate(drawn);
   }
 
   /**

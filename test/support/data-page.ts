@@ -46,13 +46,28 @@ export class DataPage {
     await this.page.getByRole("button", { name: "Save", disabled: true }).waitFor();
   }
 
-  /** Fills in the open dialog, and waits until its change is made. */
-  async submit(fields: Record<string, string>, verb: string): Promise<void> {
+  private async send(fields: Record<string, string>, verb: string): Promise<void> {
     const { dialog } = this.visitor;
     for (const [label, text] of Object.entries(fields))
       await dialog.getByLabel(label, { exact: true }).fill(text);
     await this.visitor.press(verb, dialog);
-    await dialog.waitFor({ state: "detached" });
+  }
+
+  /** Fills in the open dialog, and waits until its change is made. */
+  async submit(fields: Record<string, string>, verb: string): Promise<void> {
+    await this.send(fields, verb);
+    await this.visitor.dialog.waitFor({ state: "detached" });
+  }
+
+  /** Fills in the open dialog, expects an error, closes it, and waits until the page has reloaded. */
+  async refused(fields: Record<string, string>, verb: string, error: string): Promise<void> {
+    const { dialog } = this.visitor;
+    await this.send(fields, verb);
+    await this.visitor.sees(error, dialog.getByRole("alert"));
+    const reloading = this.page.waitForRequest("**/RunCommands");
+    await this.visitor.press("Cancel", dialog);
+    await reloading;
+    await this.visitor.settles();
   }
 
   /** Expects that the open dialog does nothing before the name is typed. */
