@@ -64,7 +64,7 @@ test("cut: long names are all counted and deleted, also for a restricted user", 
   expect((await redis.keys("*")).sort()).toEqual(["app:cache:new", "other"]);
 });
 
-test("cut: a search among long members finds all of them, and a long name can be read", async () => {
+test("cut: a search among long members finds all, and a long name can be read", async () => {
   const name = `long:${"n".repeat(500)}end`;
   await redis.sadd(name, ...Array.from({ length: 150 }, (_, n) => `m${n}:${"x".repeat(19_000)}`));
   await root.search("Prefix or pattern", "long:");
@@ -145,7 +145,7 @@ test.for(conflicts)("conflict: %s", async ([name, setUp, presses, meanwhile, for
   await root.submit(fields, verb);
 });
 
-test("conflict: an addition neither overwrites an element nor brings back a deleted key", async () => {
+test("conflict: an addition neither overwrites an element nor revives a key", async () => {
   const { visitor } = app;
   await call("ZADD app:scores 5 ann");
   await app.open("app:scores");
@@ -209,7 +209,7 @@ test("form: a field keeps a TTL that its user may not see", async () => {
   expect(await call("HTTL app:user FIELDS 1 token")).not.toEqual([-1]);
 });
 
-test("form: a search is literal unless it is a pattern, and deleted matches are closed", async () => {
+test("form: a search is literal by default, and deleted matches are closed", async () => {
   const { visitor } = root;
   const prefixes = ["page:/search?q=", "App\\Models\\User:", "App\\routes\\"];
   const names = [
@@ -259,7 +259,7 @@ test("truth: a search keeps the order, and an emptied last page is left", async 
   await expect.poll(() => cells(root)).toHaveLength(50);
 });
 
-test("truth: forbidden buttons are disabled, and a forbidden command is not confirmed", async () => {
+test("truth: forbidden buttons are disabled, and forbidden commands get NOPERM", async () => {
   const { visitor, page } = app;
   await calls("HSET fixed:1 f v; SET fixed:2 v");
   await app.open("fixed:1");
@@ -278,7 +278,7 @@ test("truth: forbidden buttons are disabled, and a forbidden command is not conf
   await page.getByRole("button", { name: "New key", disabled: true }).waitFor();
 });
 
-test("search: a final star is no part of a prefix, and a replaced index is not dropped", async () => {
+test("search: a prefix may end with a star, and a replaced index is not dropped", async () => {
   const { visitor } = root;
   await calls("HSET doc:1 title one; HSET keep:1 title two");
   await visitor.go("Search");

@@ -59,7 +59,7 @@ export class DataPage {
     await this.visitor.dialog.waitFor({ state: "detached" });
   }
 
-  /** Fills in the open dialog, expects an error, closes it, and waits until the page has reloaded. */
+  /** Fills in the open dialog, expects an error, closes it, and waits for the reload. */
   async refused(fields: Record<string, string>, verb: string, error: string): Promise<void> {
     const { dialog } = this.visitor;
     await this.send(fields, verb);

@@ -14,7 +14,7 @@ export interface Filter {
 
 export const noFilter: Filter = { text: "", isPattern: false };
 
-export interface Matcher {
+interface Matcher {
   /** For MATCH. It may find more names than `fits` accepts. */
   readonly pattern: Bytes;
   fits(name: Bytes): boolean;

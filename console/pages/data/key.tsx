@@ -167,7 +167,15 @@ function PastButton(
       icon="history"
       needs="status"
       lacks={found.redis.lacks("DUMP")}
-      dialog={(onClose) => <Past {...{ redis, name, current, onRestored, onClose }} />}
+      dialog={(onClose) => (
+        <Past
+          redis={redis}
+          name={name}
+          current={current}
+          onRestored={onRestored}
+          onClose={onClose}
+        />
+      )}
     >
       Past
     </Opener>
@@ -183,7 +191,8 @@ const AccessButton = ({ name }: { name: Bytes }) => (
 function Value(props: Pick<KeyProps, "name" | "edits"> & { found: Description }) {
   const { name, edits } = props;
   const { redis, type, length } = props.found;
-  if (type === "string") return <StringValue {...{ redis, name, length, edits }} />;
+  if (type === "string")
+    return <StringValue redis={redis} name={name} length={length} edits={edits} />;
   if (keyTypes[type] === json) return <JsonDocument redis={redis} name={name} />;
   if (keyTypes[type] === bloom) return <BloomFilter redis={redis} name={name} />;
   const collections = keyTypes[type]?.collections(redis, name);

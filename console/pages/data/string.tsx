@@ -121,7 +121,14 @@ export function StringValue(props: { redis: Redis; name: Bytes; length: number; 
           stored.kind === "nil" || isCut(stored) ? (
             <Empty title="The key has just changed. Refresh it." />
           ) : (
-            <Editor key={offset} {...{ stored, edits, offset, lacks, save }} />
+            <Editor
+              key={offset}
+              stored={stored}
+              edits={edits}
+              offset={offset}
+              lacks={lacks}
+              save={save}
+            />
           )
         }
       </Loaded>

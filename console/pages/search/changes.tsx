@@ -127,7 +127,7 @@ export function NewIndex({ redis, onDone, onClose }: ChangeProps) {
       <Field
         mono
         label="Key prefixes"
-        hint="For example: app: or app:*. Separate them with spaces. Without a prefix, the index covers all keys."
+        hint="Such as app: or app:*, separated by spaces. Without one, the index covers all keys."
         value={prefixText}
         onValue={setPrefixText}
       />

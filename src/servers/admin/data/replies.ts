@@ -4,7 +4,7 @@
  * as it arrives.
  * @module
  */
-import { createHash, type Hash } from "node:crypto";
+import { createHash } from "node:crypto";
 
 /** See `Reply` in data.proto. */
 export interface Reply {
@@ -74,7 +74,8 @@ export class BoundedReplies {
   /** The bytes still missing from that string, including its CRLF. */
   private missingBytes = 0;
   /** Set if that string gets a digest. */
-  private cut: { readonly reply: Reply; readonly hash: Hash } | null = null;
+  private cut: { readonly reply: Reply; readonly hash: ReturnType<typeof createHash> } | null =
+    null;
 
   constructor(limits: ReplyLimits) {
     this.limits = limits;

@@ -243,7 +243,7 @@ test("data: an expectation covers the whole of a reply that was cut", async () =
   }
 });
 
-test("data: a filtered list of keys is complete or an error, whatever the names' lengths", async () => {
+test("data: a filtered list of keys is complete or an error, also with long names", async () => {
   const { run, call } = await open({ app: "~app:* +@all" });
   const lengths = async (line: string) => {
     const asked = { commands: [command(line)], stringBytesMax: 10 };
