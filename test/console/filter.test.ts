@@ -26,10 +26,10 @@ test("filter: a pattern takes escapes, which never become wildcards", () => {
   expect(pattern).toBe("\xff\\*\n\\\\\\?*");
 });
 
-test("filter: the page and the node agree on what a pattern matches", () => {
+test("filter: the page and the node agree on what a pattern matches", async () => {
   const agree = (text: string, name: string) => {
     const { pattern, fits } = matcherOf({ text: `${text}*`, isPattern: true }, "start");
     expect(fits(`${name}a`)).toBe(nodeFinds(pattern, `${name}a`));
   };
-  void fc.assert(fc.property(texts("ab**?[]^-\\"), texts("abc-]\\"), agree), { numRuns: 5000 });
+  await fc.assert(fc.property(texts("ab**?[]^-\\"), texts("abc-]\\"), agree), { numRuns: 5000 });
 });

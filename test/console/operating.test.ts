@@ -165,8 +165,7 @@ test("data: a change that fails or finds nothing is not reported as done", async
   await visitor.press("Set TTL");
   await visitor.dialog.waitFor();
   await call("DEL video");
-  await root.submit({ "Time to live in seconds": "60" }, "Save");
-  expect(await toneOf("Nothing was changed")).toBe("toast warn");
+  await root.refused({ "Time to live in seconds": "60" }, "Save", "The key no longer exists");
 });
 
 test("encryption: an operator erases a tenant, and gets its certificate", async () => {

@@ -85,7 +85,7 @@ export async function scanPage(redis: Redis, head: Words, request: PageRequest, 
   const wordsFor = (count: number) => [...head, cursor, "COUNT", count, ...filter, ...tail];
   for (let calls = 0; calls < searchCallsMax && items.length < size / 2; calls++) {
     const [next, found] = (await redis.page(wordsFor, countMax, limitsOf(request))).items;
-    items.push(...found.items.filter((name) => isCut(name) || fits(name.text)));
+    items.push(...found.items.filter((name) => search.isPattern || isCut(name) || fits(name.text)));
     cursor = next.text;
     if (cursor === "0") break;
   }

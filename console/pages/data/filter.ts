@@ -32,20 +32,21 @@ const inHex = (text: Bytes): string =>
     .toString(16)
     .padStart(2, "0")}`;
 
-/** The regular expression for an element of a pattern, which matches one byte. */
-function elementOf(token: Bytes): string {
-  if (token === "?") return ".";
-  if (!token.startsWith("[")) return inHex(token);
-  const [, negation, items] = /^\[(\^?)((?:\\.|[^\]])*)/s.exec(token) as string[];
-  const range = (_: string, from: Bytes, to = from) => [from, to].map(inHex).sort().join("-");
-  return `[${negation}${items.replace(/(\\.|.)(?:-(.))?/gs, range)}]`;
+/** An element of a pattern. For a class, the groups are its negation and its items. */
+const element = /\\.|\[(\^?)((?:\\.|[^\]]-.|[^\]])*)\]?|./gs;
+
+/** The regular expression for an element, which matches one byte. */
+function expressionFor([token, negation, items]: RegExpExecArray): string {
+  if (items === undefined) return token === "?" ? "." : inHex(token);
+  const range = (item: Bytes, from = item) => [from, item].map(inHex).sort().join("-");
+  return `[${negation}${items.replace(/\\.|(.)-.|./gs, range)}]`;
 }
 
 /** The text after each star takes its leftmost place for good, so a match never backtracks. */
 function expressionOf(pattern: Bytes): RegExp {
   const segments = [""];
-  for (const [token] of pattern.matchAll(/\\.|\[(?:\\.|[^\]])*\]?|./gs))
-    segments.push(token === "*" ? "" : segments.pop() + elementOf(token));
+  for (const found of pattern.matchAll(element))
+    segments.push(found[0] === "*" ? "" : segments.pop() + expressionFor(found));
   const [first, ...rest] = segments;
   const last = rest.length === 0 ? "" : `.*${rest.pop()}`;
   const middle = rest.map((segment, n) => `(?=(.*?${segment}))\\${n + 1}`);

@@ -44,7 +44,11 @@ async function scanPage(redis: Redis, search: Search, group: number, cursor: Byt
   const options = { group, previewBytes: nameBytesMax };
   const [next, keys] = (await redis.page(wordsFor, keysPerCall, options)).items;
   const names = keys.items.filter((key) => !isCut(key)).map(({ text }) => text);
-  return { names: names.filter(fits), skipped: keys.length - names.length, next: next.text };
+  return {
+    names: search.isPattern ? names : names.filter(fits),
+    skipped: keys.length - names.length,
+    next: next.text,
+  };
 }
 
 async function scanGroup(redis: Redis, search: Search, scan: Scan, group: number): Promise<Scan> {
