@@ -8,7 +8,9 @@
  * second removal before it is written as the removal of all patterns.
  * @module
  */
+
 import type { AuditEvent } from "../event.ts";
+import { loggedName } from "../names.ts";
 import type { RuleScope } from "./findings.ts";
 
 /** What an open node provides for the records of access. */
@@ -48,7 +50,7 @@ interface Outlet {
 function rulesOf(patterns: readonly RuleScope[]): string[] {
   return [...Map.groupBy(patterns, ({ users }) => users)]
     .slice(0, listedMax.rules)
-    .map(([users, own]) => `audit:${users.slice(0, 100)} <${own.length} patterns>`);
+    .map(([users, own]) => `audit:${loggedName(users.slice(0, 100))} <${own.length} patterns>`);
 }
 
 export class RuleLines {

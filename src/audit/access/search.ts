@@ -4,8 +4,10 @@
  * can put anything in a line, so its fields are converted and shortened before they are reported.
  * @module
  */
+
 import type { Disk } from "../../base/ports.ts";
 import { codeOf } from "../event.ts";
+import { loggedName, nameInLine } from "../names.ts";
 import { linesBefore } from "../pages.ts";
 import { checkpointIn, type IsSigned } from "../run.ts";
 import {
@@ -46,6 +48,8 @@ const chunkBytes = 2 ** 20;
 const chunksPerPage = 16;
 const findingsPerPage = 2000;
 const textLengthMax = 200;
+/** A name has up to 200 bytes, each of which may be escaped. */
+const nameLengthMax = 800;
 /** Even an unsigned line is longer. */
 const lineLengthMin = 64;
 
@@ -70,15 +74,9 @@ function parse(raw: string): Line | null {
   }
 }
 
-/** A user's name has one character per byte, and is usually UTF-8. */
-function nameOf(user: unknown): string {
-  const bytes = Buffer.from(textOf(user), "latin1");
-  return bytes.toString().includes("\ufffd") ? textOf(user) : bytes.toString();
-}
-
 function accessOf({ event, user, from, what, code, detail }: Line, isVerified: boolean): Access {
   return {
-    user: nameOf(user),
+    user: typeof user === "string" ? nameInLine(user.slice(0, nameLengthMax)) : "",
     from: textOf(from),
     access: textOf(detail?.access) || "any",
     command: event === "erasure" ? event : textOf(what),
@@ -95,7 +93,7 @@ function describe(scopes: readonly RuleScope[]): string {
     const writes = own.some((one) => one.writes);
     if (users === "*" && reads && writes) return fullScope;
     const what = reads && writes ? "access" : reads ? "reads" : "changes";
-    return `${what} by ${users === "*" ? "all users" : `the users ${users}`}`;
+    return `${what} by ${users === "*" ? "all users" : `the users ${loggedName(users)}`}`;
   });
   return parts.includes(fullScope) ? fullScope : parts.sort().join(", ");
 }

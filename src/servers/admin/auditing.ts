@@ -21,6 +21,7 @@ import type { ErrorCode } from "../../base/errors.ts";
 import { verifiedCertificate } from "../../platform/net/tls-policy.ts";
 import { RefusalSchema } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import { SessionService } from "../../proto/strongroom/admin/v1/session_pb.ts";
+import { userSubject } from "../redis/audit.ts";
 import { groupHeader } from "./find.ts";
 import type { AdminRequest } from "./http-server.ts";
 import { forwardedFor } from "./public-url.ts";
@@ -92,7 +93,7 @@ const subjects: Readonly<Record<string, (request: Fields, response: Fields) => A
   Failover: (_, { leader }) => ({ subject: `node ${leader}` }),
   MoveSlots: ({ slots }) => ({ subject: `slots ${slots.slice(0, subjectMax)}` }),
   CreateAccessKey: ({ user }, { key }) => ({
-    subject: `user ${user.slice(0, subjectMax)}`,
+    subject: userSubject(Buffer.from(user).toString("latin1")),
     detail: { accessKey: (key as unknown as Fields).id },
   }),
   DeleteAccessKey: ({ id }) => ({ subject: `access key ${id}` }),
