@@ -68,8 +68,17 @@ async function readGuides(): Promise<ReadonlyMap<string, Buffer>> {
   return new Map(Object.entries(pages).map(([path, html]) => [path, Buffer.from(html)]));
 }
 
-/** The page for a path below `/docs/`, or null for any other path. */
+/** The location is relative, so that it also holds below the path of a proxy or of a session. */
+const toGuides: Page = {
+  status: 301,
+  type: "text/plain; charset=utf-8",
+  text: "The guides are at docs/.\n",
+  headers: { ...headers, location: "docs/" },
+};
+
+/** The page for `/docs` or a path below it, or null for any other path. */
 export function guideAt(path: string): Pages | null {
+  if (path === "/docs") return { [path]: async () => toGuides };
   if (!path.startsWith("/docs/")) return null;
   const render = async (): Promise<Page> => {
     guides ??= readGuides();
