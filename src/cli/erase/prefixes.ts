@@ -5,12 +5,18 @@
  */
 import { StrongroomError } from "../../base/errors.ts";
 import type { AdminClient } from "../../servers/admin/client.ts";
+import {
+  fitsRequest,
+  looksLikePattern,
+  prefixBytesMax,
+  prefixProblem,
+  unmatchedPattern,
+} from "../../servers/admin/prefix-problem.ts";
 import type { Options } from "../admin/target.ts";
 import { quoted } from "../client/format.ts";
 import type { CliContext } from "../context.ts";
 import { readText } from "../files.ts";
 import { askGroups } from "./groups.ts";
-import { prefixProblem } from "./prefix-problem.ts";
 
 export interface Prefix {
   readonly bytes: Buffer;
@@ -25,11 +31,6 @@ export interface Counts {
   readonly byPrefix: readonly { readonly label: string; readonly keys: number }[];
   readonly total: number;
 }
-
-/** The admin port accepts requests of up to 64 KiB. Each prefix adds up to 3 bytes of overhead. */
-const prefixBytesMax = 60_000;
-/** Wildcards, and the columns of a spreadsheet. Key names may contain these too. */
-const doubtful = /[*?[,;"]/;
 
 const invalid = (detail: string) => new StrongroomError("CONFIG_INVALID", detail);
 
@@ -72,7 +73,7 @@ export function prefixesOf(context: CliContext, options: Options): Prefix[] {
     throw invalid(
       "select the keys with --prefix, or use --wait to erase what has already been deleted",
     );
-  if (prefixes.reduce((sum, { bytes }) => sum + bytes.length + 3, 0) > prefixBytesMax)
+  if (!fitsRequest(prefixes.map(({ bytes }) => bytes)))
     throw invalid(
       `the prefixes exceed ${prefixBytesMax} bytes: split them across several commands`,
     );
@@ -81,7 +82,7 @@ export function prefixesOf(context: CliContext, options: Options): Prefix[] {
 
 /** True for a prefix that is refused unless some key has it. */
 export function isDoubtful({ bytes }: Prefix, options: Options): boolean {
-  return options.literal !== true && doubtful.test(bytes.toString("latin1"));
+  return options.literal !== true && looksLikePattern(bytes.toString("latin1"));
 }
 
 /** Counts the present keys in all groups. */
@@ -110,8 +111,7 @@ export async function countPrefixes(
 export function checkCounts(options: Options, prefixes: readonly Prefix[], counts: Counts): void {
   const unmatched = prefixes.filter((_, at) => counts.byPrefix[at].keys === 0);
   const first = unmatched.find((one) => isDoubtful(one, options));
-  if (first !== undefined)
-    throw misread(first, "matches no key, and looks like a pattern or like several columns");
+  if (first !== undefined) throw misread(first, unmatchedPattern);
 }
 
 export const keysText = (keys: number): string => `${keys} ${keys === 1 ? "key" : "keys"}`;

@@ -6,6 +6,7 @@
 import type { Command } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Proof } from "../../replica/api/key-api.ts";
+import { verdictOf } from "../../servers/admin/proof-verdict.ts";
 import { keyIdOf } from "../admin/arguments.ts";
 import { addGroupTarget, inNamedGroups } from "../admin/groups.ts";
 import { print, renderTime, save } from "../admin/print.ts";
@@ -15,11 +16,6 @@ import { readText } from "../files.ts";
 import { settingsOf } from "../settings/read.ts";
 import { renderBytes, renderTable } from "../table.ts";
 import { keksOf } from "../verify/command.ts";
-
-const heldByBackup =
-  "the backup holds the key: retire it, then wait for --backup-keep or run `strongroom backup " +
-  "prune --before now`; `backup list` shows whether other timelines are still in use; old " +
-  "object versions need a lifecycle rule on the bucket";
 
 /** The output lines. */
 function renderProof(view: Proof): string[] {
@@ -41,13 +37,7 @@ function renderProof(view: Proof): string[] {
     "",
     ...renderTable([["surface", "found", "size", "files"], ...rows]),
     "",
-    view.clean
-      ? "CLEAN: no data is encrypted under the key"
-      : "NOT CLEAN: data is still encrypted under the key",
-    ...(view.counted.some(({ surface, count }) => surface.endsWith("backup") && count > 0)
-      ? [heldByBackup]
-      : []),
-    ...view.unchecked.map((place) => `not checked: ${place}`),
+    ...verdictOf(view),
     `signed with log key ${view.macKeyId}: ${view.mac}`,
   ];
 }
