@@ -21,6 +21,7 @@ import { type Part, sealedPartBytes } from "../../formats/backup/part.ts";
 import { objectError } from "../../formats/backup/place.ts";
 import { logDigestOf } from "../../formats/codec/log-entry.ts";
 import type { StoredObject } from "../../platform/objects/objects.ts";
+import { brokenTimes, type DamagedRecord } from "./damage.ts";
 import { type Overview, overviewOf } from "./overview.ts";
 import {
   inOrder,
@@ -55,6 +56,8 @@ export interface Verified extends TimelineName {
   /** The total plaintext size of the parts. */
   readonly bytes: number;
   readonly problems: readonly Problem[];
+  /** Because of them, no state can be restored from each of these times until the next base. */
+  readonly brokenMs: readonly number[];
   /**
    * Objects that no restore would read. A node leaves such objects behind during an upload, after a
    * crash, and until it prunes them. Someone else may also have added them.
@@ -89,6 +92,7 @@ class Verification {
   records = 0;
   bytes = 0;
   readonly problems = new Map<string, Problem>();
+  readonly damaged: DamagedRecord[] = [];
   /** The names of the parts that were checked. */
   readonly parts = new Set<string>();
   private readonly reader: TimelineReader;
@@ -128,11 +132,21 @@ class Verification {
     const all = concatenated(numbers(this.first, authenticated), later.reverse());
     const count = authenticated - this.first + 1 + later.length;
     const kept = base?.bases[0].record ?? 0;
-    const load = (number: number) => reader.record(number).catch((error) => this.report(error));
+    const load = (number: number) =>
+      reader.record(number).catch((error) => void this.report(error));
     let before: OpenedRecord | undefined;
+    let intactMs = 0;
     for await (const record of inOrder(all, recordsAhead, load)) {
-      if (record) await this.check(record, before, kept).catch((error) => this.report(error));
-      before = record || undefined;
+      const failed = (error: unknown) => {
+        this.report(error);
+        return "record" as const;
+      };
+      const lacks = record ? await this.check(record, before, kept).catch(failed) : "record";
+      const number = this.first + this.records;
+      const lastIndex = record?.content.lastIndex ?? 0;
+      if (lacks !== null) this.damaged.push({ number, lacks, intactMs, lastIndex });
+      intactMs = record?.content.timeMs ?? intactMs;
+      before = record;
       source.progress(`checking timeline ${name.timeline}`, ++this.records / count);
     }
     await this.checkWrappers();
@@ -171,7 +185,10 @@ class Verification {
     }
   }
 
-  /** @param kept - The record of the oldest base backup whose parts must exist. */
+  /**
+   * @param kept - The record of the oldest base backup whose parts must exist.
+   * @returns the kind of its parts if one of them is damaged, or else null.
+   */
   private async check(record: OpenedRecord, before: OpenedRecord | undefined, kept: number) {
     const { header, content } = record;
     this.writerEpochs.add(header.writerEpoch);
@@ -180,6 +197,13 @@ class Verification {
     else if (header.number >= kept)
       for (const { parts } of content.segments) await this.checkParts("data", parts, this.isFull);
     if (before !== undefined) this.reader.checkLink(before, record);
+    if (content.kind === "writer-epoch" || this.problems.size === 0) return null;
+    const kind = content.kind === "entries" ? "entries" : "data";
+    const parts =
+      content.kind === "entries" ? content.parts : content.segments.flatMap((one) => one.parts);
+    const names = parts.map((part) => objectName(this.reader.name, kind, part));
+    const own = kind === "entries" ? [recordName(this.reader.name, header.number)] : [];
+    return [...own, ...names].some((name) => this.problems.has(name)) ? kind : null;
   }
 
   private async checkKeys(writerEpoch: number): Promise<void> {
@@ -270,6 +294,7 @@ export async function verifyTimeline(reader: TimelineReader, isFull: boolean): P
       bytes,
       parts: parts.size,
       problems,
+      brokenMs: brokenTimes(overview?.base?.bases ?? [], check.damaged),
       unused,
     };
   }

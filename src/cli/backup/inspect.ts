@@ -96,7 +96,7 @@ export async function verify(session: Session): Promise<number> {
   const results: Verified[] = [];
   for (const name of await wantedTimelines(session))
     results.push(await verifyTimeline(session.timelines.of(name), full));
-  const timelines = results.map(({ overview, ...rest }) => ({
+  const timelines = results.map(({ overview, brokenMs: _, ...rest }) => ({
     ...rest,
     restorable: Boolean(overview?.base),
     ...(overview === null ? { head: "", headTime: "" } : headOf(overview)),

@@ -9,11 +9,13 @@ import { problemsOf } from "../../backup/read/restorable.ts";
 import { lacksKek, timelinesAt } from "../../backup/read/source.ts";
 import { listTimelines } from "../../backup/read/summary.ts";
 import { Timelines } from "../../backup/read/timeline.ts";
-import { verifyTimeline } from "../../backup/read/verify.ts";
+import { type Problem, type Verified, verifyTimeline } from "../../backup/read/verify.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { timelinePrefix } from "../../formats/backup/names.ts";
 import { systemClock } from "../../platform/process/clock.ts";
 import type { VerifyBackupResponseSchema } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import type { AdminBackend } from "./backend.ts";
+import type { BackupDamage } from "./backup-damage.ts";
 import { withProgress } from "./streams.ts";
 
 type Verification = MessageInitShape<typeof VerifyBackupResponseSchema>;
@@ -26,7 +28,7 @@ const msOf = ({ time }: { readonly time: string }): bigint => BigInt(Date.parse(
  * Only each request has a timeout, because their number grows with the backup.
  * @throws BACKUP_NOT_CONFIGURED, DESTINATION_*, KEK_*.
  */
-export async function listBackup(backend: AdminBackend) {
+export async function listBackup(backend: AdminBackend, damage: BackupDamage) {
   const { source, keks } = backend.openBackup(new AbortController().signal, () => {});
   await using all = new Timelines(source);
   const { timelines } = await listTimelines(all, systemClock.nowMs());
@@ -39,21 +41,30 @@ export async function listBackup(backend: AdminBackend) {
       problem,
       baseBytes: BigInt(bytes),
       baseMs: bases.map(msOf),
+      broken: damage.periodsOf(timeline, bases.map(msOf)),
       periods: periods.map(({ from, to }) => ({ fromMs: msOf(from), toMs: msOf(to) })),
       gaps: gaps.map(({ from, to }) => ({ fromMs: msOf(from), toMs: msOf(to) })),
     })),
   };
 }
 
+/** @param problems - They may add that the newest state cannot be restored, for whatever reason. */
+function brokenTimesOf(result: Verified, problems: readonly Problem[]): readonly number[] {
+  const newest = result.overview?.base?.bases.at(-1);
+  const isRefused = problems.some(({ object }) => object === timelinePrefix(result));
+  return isRefused && newest !== undefined ? [newest.timeMs] : result.brokenMs;
+}
+
 async function verifyAll(
   backend: AdminBackend,
+  damage: BackupDamage,
   all: Timelines,
   full: boolean,
   begins: (nth: number, of: number) => void,
 ) {
   const own = (await backend.status()).backup?.timeline;
   const names = await timelinesAt(all.source);
-  const results = [];
+  const results: Verified[] = [];
   for (const [nth, name] of names.entries()) {
     begins(nth, names.length);
     const result = await verifyTimeline(all.of(name), full);
@@ -64,12 +75,16 @@ async function verifyAll(
     if (found) backend.reportBackupCorruption(found);
     results.push({ ...result, isClosed: result.isClosed && !isOwn });
   }
-  const problems = await problemsOf({ ...all.source, progress: () => {} }, results, false);
+  const warnings: string[] = [];
+  const warn = (text: string): void => void warnings.push(text);
+  const problems = await problemsOf({ ...all.source, progress: () => {}, warn }, results, false);
+  damage.record(new Map(results.map((one) => [one.timeline, brokenTimesOf(one, problems)])), full);
   if (problems.length === 0 && !results.some(({ overview }) => overview?.base))
     throw new StrongroomError("BACKUP_NOT_FOUND", "no timeline has a base backup");
   return {
     isDone: true,
     part: 1,
+    warnings,
     failures: problems.length,
     records: BigInt(results.reduce((sum, { records }) => sum + records, 0)),
     bytes: BigInt(results.reduce((sum, { bytes }) => sum + bytes, 0)),
@@ -80,6 +95,7 @@ async function verifyAll(
 /** @throws BACKUP_NOT_CONFIGURED, BACKUP_NOT_FOUND, DESTINATION_*, KEK_*. */
 export async function* verifyBackup(
   backend: AdminBackend,
+  damage: BackupDamage,
   full: boolean,
   signal: AbortSignal,
 ): AsyncGenerator<Verification> {
@@ -90,7 +106,7 @@ export async function* verifyBackup(
     part = (before + own) / count;
   });
   await using all = new Timelines(source);
-  const work = verifyAll(backend, all, full, (nth, of) => {
+  const work = verifyAll(backend, damage, all, full, (nth, of) => {
     before = nth;
     count = of;
   });

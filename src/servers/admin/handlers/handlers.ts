@@ -18,6 +18,7 @@ import {
 } from "../../../proto/strongroom/admin/v1/admin_pb.ts";
 import type { NodeStatus } from "../../../replica/api/api.ts";
 import { listBackup, verifyBackup } from "../backup.ts";
+import { BackupDamage } from "../backup-damage.ts";
 import { gatherCertificate } from "../certificate.ts";
 import { groupNumbers, machinesField } from "../cluster.ts";
 import { toMessage } from "../convert.ts";
@@ -71,8 +72,9 @@ type Surveying = Pick<
 function surveying(
   { backend, acceptedRisks = [], overview, bucket = {} }: HandlerDeps,
   groups: OtherGroups,
+  damage: BackupDamage,
 ): Surveying {
-  const list = shared(() => listBackup(backend));
+  const list = shared(() => listBackup(backend, damage));
   const { backupEndpoint: endpoint = "", backupAddressing = "auto" } = bucket;
   const addressing = backupAddressing === "auto" ? "" : backupAddressing;
   return {
@@ -104,7 +106,7 @@ function surveying(
 
 type Streaming = Pick<Implementation, "verify" | "verifyBackup" | "watchRewrite">;
 
-function streaming({ backend }: HandlerDeps, groups: OtherGroups): Streaming {
+function streaming({ backend }: HandlerDeps, groups: OtherGroups, damage: BackupDamage): Streaming {
   const streams = new Streams();
   return {
     async *verify(request, context: HandlerContext) {
@@ -117,7 +119,7 @@ function streaming({ backend }: HandlerDeps, groups: OtherGroups): Streaming {
       });
     },
     verifyBackup: ({ full }, { signal }: HandlerContext) =>
-      streams.run("verify", signal, () => verifyBackup(backend, full, signal)),
+      streams.run("verify", signal, () => verifyBackup(backend, damage, full, signal)),
     async *watchRewrite({ keyId }, context: HandlerContext) {
       const { signal } = context;
       yield* streams.run("watch", signal, async function* () {
@@ -136,12 +138,13 @@ export function adminHandlers(deps: HandlerDeps): Implementation {
   const changes = new Changes(deps);
   const { backend } = deps;
   const groups = new OtherGroups(backend.cluster);
+  const damage = new BackupDamage();
   return groups.route({
     ...keyHandlers(backend, deps.probe, changes),
     ...queueHandlers(deps, changes),
     ...clusterHandlers(deps, changes, groups),
-    ...streaming(deps, groups),
-    ...surveying(deps, groups),
+    ...streaming(deps, groups, damage),
+    ...surveying(deps, groups, damage),
     acknowledgeAlarm: async (request) => {
       const acknowledge = async (): Promise<void> => {
         if (!isAlarmEvent(request.event)) throw invalid("event must be a name from docs/alarms.md");
