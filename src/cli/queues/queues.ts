@@ -2,10 +2,12 @@
  * `strongroom queues …` shows, empties and redrives SQS queues. It needs no SQS port.
  * @module
  */
+
 import { setTimeout as delay } from "node:timers/promises";
 import type { Command } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
 import type { AdminClient } from "../../servers/admin/client.ts";
+import { explainFailure } from "../../servers/admin/redrive-failure.ts";
 import { change, confirmed } from "../admin/call.ts";
 import { retryOutages } from "../admin/outage.ts";
 import { print, renderTime } from "../admin/print.ts";
@@ -76,7 +78,7 @@ function describe(queue: QueueView): string[] {
     .map(([name, value]) => [name, printable(value)]);
   const moves = tasks.map((one) => [
     renderTime(one.startedMs),
-    `${one.status} ${one.failure}`,
+    `${one.status} ${explainFailure(one.failure)}`,
     one.moved,
     one.toMove,
     one.destination || "their sources",
@@ -114,7 +116,7 @@ async function redrive(context: CliContext, options: Options, queue: string): Pr
     const [task] = (await retryOutages(context, look)).tasks;
     const text = `moved ${task.moved} of ${task.toMove} messages`;
     if (task.status === "FAILED")
-      throw new StrongroomError("QUEUE_REDRIVE_FAILED", `${text}: ${task.failure}`);
+      throw new StrongroomError("QUEUE_REDRIVE_FAILED", `${text}: ${explainFailure(task.failure)}`);
     if (task.status !== "RUNNING")
       return print(context, options, task, () => [
         task.status === "CANCELLED" ? `cancelled: ${text}` : text,

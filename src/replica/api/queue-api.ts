@@ -27,8 +27,11 @@ export interface QueueInfo extends QueueCounts {
   readonly maxReceiveCount: number;
   /** Up to 100 queues that use this one as their dead-letter queue. */
   readonly sources: readonly string[];
+  readonly hasMoreSources: boolean;
   /** Newest first. */
-  readonly tasks: readonly Omit<MoveTask, "number" | "id">[];
+  readonly tasks: readonly Omit<MoveTask, "number">[];
+  /** What the asker's rules allow: `peek`, `send`, `purge`, `redrive` and `cancel`. */
+  readonly permitted: readonly string[];
   /** In the format that SetQueueAttributes accepts. */
   readonly attributes: Readonly<Record<string, string>>;
   readonly tags: Readonly<Record<string, string>>;
@@ -46,7 +49,7 @@ export interface PeekedMessage {
   /** For a dead letter, the queue that it came from. */
   readonly source: string;
   /** Binary values are base64-encoded. Each value is truncated to 4 KiB. */
-  readonly attributes: readonly { name: string; type: string; value: string }[];
+  readonly attributes: readonly { name: string; type: string; value: string; isCut: boolean }[];
 }
 
 interface AccessKeyInfo {
@@ -60,12 +63,22 @@ interface AccessKeyInfo {
  */
 export type Asker = Login | null;
 
+interface NamedQueue {
+  readonly queue: string;
+  /** Unless it is empty, a queue with another `id` is refused with DATA_CHANGED. */
+  readonly id?: string;
+}
+
 export interface QueueOperations {
   /** @returns up to 100 queues whose names sort after `after`. `next` is empty at the end. */
   list(
     user: Asker,
     asked: { readonly prefix: string; readonly after: string },
-  ): Promise<{ readonly queues: readonly QueueInfo[]; readonly next: string }>;
+  ): Promise<{
+    readonly queues: readonly QueueInfo[];
+    readonly next: string;
+    readonly mayCreate: boolean;
+  }>;
   /** The `id` of a queue, or "" if it does not exist or cannot be read. */
   idOf(queue: string): Promise<string>;
   /** Returns up to 100 of the oldest messages, without changing them. */
@@ -81,21 +94,22 @@ export interface QueueOperations {
   /** @returns the id of the message. In a FIFO queue, `token` is its deduplication id. */
   send(
     user: Asker,
-    asked: Readonly<Record<"queue" | "body" | "group" | "token", string>>,
+    asked: NamedQueue & Readonly<Record<"body" | "group" | "token", string>>,
   ): Promise<string>;
   /** @returns the number of deleted messages. */
-  purge(user: Asker, asked: { readonly queue: string }): Promise<number>;
+  purge(user: Asker, asked: NamedQueue): Promise<number>;
   /**
    * Starts a move task, or cancels the running one.
    * @returns the number of messages that it will move, or has moved.
    */
   redrive(
     user: Asker,
-    asked: {
-      readonly queue: string;
+    asked: NamedQueue & {
       readonly destination: string;
       readonly rate: number;
       readonly cancel: boolean;
+      /** The task to cancel. By default, the newest one. */
+      readonly taskId?: string;
     },
   ): Promise<number>;
   /** This is the only call that returns the secret. @throws ACCESS_KEY_REFUSED. */

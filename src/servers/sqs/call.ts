@@ -215,7 +215,8 @@ export class Call {
   }
 
   private denial(permission: QueueAction, reason: string): SqsError {
-    const text = `User ${this.caller.user()?.name} is not authorized to perform sqs:${permission}`;
+    const user = Buffer.from(this.caller.user()?.name ?? "", "latin1").toString();
+    const text = `User ${user} is not authorized to perform sqs:${permission}`;
     return new SqsError("AccessDeniedException", `${text} ${reason}`);
   }
 

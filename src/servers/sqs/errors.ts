@@ -70,6 +70,8 @@ export class SqsError extends Error {
   readonly code: SqsCode;
   readonly status: number;
   readonly queryCode: string;
+  /** The limit or the cause, if AWS's message omits it. Only the admin port shows it. */
+  hint = "";
 
   constructor(code: SqsCode, message: string, options?: ErrorOptions) {
     super(message.slice(0, 2 * quotedMax), options);
@@ -77,6 +79,11 @@ export class SqsError extends Error {
     this.code = code;
     this.status = status;
     this.queryCode = queryCode;
+  }
+
+  withHint(hint = ""): this {
+    this.hint = hint;
+    return this;
   }
 
   /** The member `__type` in the JSON protocol. */

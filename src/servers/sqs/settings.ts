@@ -24,10 +24,16 @@ const tagsMax = 50;
 /** Returns the value in the form in which it is stored; null if it is invalid. */
 type Check = (value: string) => string | null;
 
-const between =
-  (min: number, max: number): Check =>
-  (value) =>
+/** A check that can also say what it accepts. */
+type RangeCheck = Check & { readonly range?: string };
+
+function between(min: number, max: number, unit = "seconds"): RangeCheck {
+  const check: Check = (value) =>
     /^\+?\d{1,10}$/.test(value) && +value >= min && +value <= max ? String(+value) : null;
+  return Object.assign(check, {
+    range: `It must be a whole number from ${min} to ${max} ${unit}.`,
+  });
+}
 const flag: Check = (value) => (/^(true|false)$/i.test(value) ? value.toLowerCase() : null);
 const oneOf =
   (...values: string[]): Check =>
@@ -39,20 +45,20 @@ const optional =
   (value) =>
     value === "" ? value : check(value);
 
-type Table = ReadonlyMap<string, readonly [check: Check, standard?: string]>;
+type Table = ReadonlyMap<string, readonly [check: RangeCheck, standard?: string]>;
 
 const ofAll: Table = new Map([
   ["DelaySeconds", [between(0, 900), "0"]],
   ["KmsDataKeyReusePeriodSeconds", [between(60, 86_400)]],
   ["KmsMasterKeyId", [(value) => (value.length <= 2048 && !notXml.test(value) ? value : null)]],
-  ["MaximumMessageSize", [between(1024, messageBytesMax), String(messageBytesMax)]],
-  ["MessageRetentionPeriod", [between(60, 1_209_600), "345600"]],
+  ["MaximumMessageSize", [between(1024, messageBytesMax, "bytes"), String(messageBytesMax)]],
+  ["MessageRetentionPeriod", [between(60, 1_209_600, "seconds (14 days)"), "345600"]],
   ["Policy", [optional(checkPolicy)]],
   ["ReceiveMessageWaitTimeSeconds", [between(0, 20), "0"]],
   ["RedriveAllowPolicy", [optional(checkAllowPolicy)]],
   ["RedrivePolicy", [optional(checkRedrivePolicy)]],
   ["SqsManagedSseEnabled", [flag, "true"]],
-  ["VisibilityTimeout", [between(0, 43_200), "30"]],
+  ["VisibilityTimeout", [between(0, 43_200, "seconds (12 hours)"), "30"]],
 ]);
 
 const ofFifo: Table = new Map([
@@ -83,7 +89,7 @@ export function checkAttributes(queue: string, given: ReadonlyMap<string, string
     const [check] = tableOf(queue).get(name) ?? [];
     if (check === undefined) throw unknownAttribute(name);
     const stored = check(value);
-    if (stored === null) throw badAttribute(name);
+    if (stored === null) throw badAttribute(name).withHint(check.range);
     checked[name] = stored;
   }
   if (checked.FifoQueue === "false")

@@ -83,23 +83,23 @@ export function queueHandlers(deps: QueueDeps, changes: Changes): Queueing {
       return { applied, created: value };
     },
     sendMessage: async (request, context) => {
-      const { queue, body, group } = request;
+      const { queue, id, body, group } = request;
       const token = request.requestId || random.public(16).toString("hex");
       const { applied, value } = await changeQueue(request, context, () =>
-        queues().send(askerOf(context), { queue, body, group, token }),
+        queues().send(askerOf(context), { queue, id, body, group, token }),
       );
       return { applied, messageId: value };
     },
     purgeQueue: async (request, context) => {
       const { applied, value } = await changeQueue(request, context, () =>
-        queues().purge(askerOf(context), { queue: request.queue }),
+        queues().purge(askerOf(context), { queue: request.queue, id: request.id }),
       );
       return { applied, deleted: BigInt(value) };
     },
     redriveQueue: async (request, context) => {
-      const { queue, destination, rate, cancel } = request;
+      const { queue, id, destination, rate, cancel, taskId } = request;
       const { applied, value } = await changeQueue(request, context, () =>
-        queues().redrive(askerOf(context), { queue, destination, rate, cancel }),
+        queues().redrive(askerOf(context), { queue, id, destination, rate, cancel, taskId }),
       );
       return { applied, count: BigInt(value) };
     },

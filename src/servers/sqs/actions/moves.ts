@@ -20,7 +20,9 @@ const notFound = (text: string): SqsError => new SqsError("ResourceNotFoundExcep
 
 function need(catalog: Catalog, name: string, parameter: string): void {
   if (catalog.get(name) === null)
-    throw notFound(`The resource that you specified for the ${parameter} parameter doesn't exist.`);
+    throw notFound(
+      `The resource that you specified for the ${parameter} parameter doesn't exist.`,
+    ).withHint(`There is no queue named ${name}.`);
 }
 
 function nameIn(arn: string | undefined, parameter: string): string {

@@ -59,7 +59,23 @@ function codedError(error: unknown): unknown {
   if (refusal === null || error instanceof StrongroomError) return error;
   if (refusal.code === "QueueDoesNotExist") return new StrongroomError("QUEUE_UNKNOWN");
   const isDenied = refusal.code === "AccessDeniedException";
-  return new StrongroomError(isDenied ? "QUEUE_FORBIDDEN" : "QUEUE_REFUSED", refusal.message);
+  const detail = `${refusal.message} ${refusal.hint}`.trim();
+  return new StrongroomError(isDenied ? "QUEUE_FORBIDDEN" : "QUEUE_REFUSED", detail);
+}
+
+/** The actions that each operation requires on its queue. */
+const actionsOf = {
+  peek: ["ReceiveMessage"],
+  send: ["SendMessage"],
+  purge: ["PurgeQueue"],
+  redrive: ["StartMessageMoveTask", "ReceiveMessage", "DeleteMessage"],
+  cancel: ["CancelMessageMoveTask"],
+} as const satisfies Record<string, readonly QueueAction[]>;
+
+/** @throws DATA_CHANGED unless the queue has this id, or none is given. */
+async function requireId(call: Call, queue: string, id = ""): Promise<void> {
+  if (id !== "" && id !== (await call.read(queue, (settings) => settings.id)))
+    throw new StrongroomError("DATA_CHANGED", "the queue has been deleted and created again");
 }
 
 function infoOf(call: Call, db: Database, name: string): QueueInfo[] {
@@ -69,6 +85,7 @@ function infoOf(call: Call, db: Database, name: string): QueueInfo[] {
   if (settings === null) return [];
   const { target, receivesMax } = redriveOf(settings.attributes.RedrivePolicy);
   const tasks = call.may(name, "ListMessageMoveTasks") ? catalog.tasks(name) : [];
+  const sources = catalog.sources(name, "", listedMax + 1);
   const info = {
     name,
     id: settings.id ?? "",
@@ -77,8 +94,12 @@ function infoOf(call: Call, db: Database, name: string): QueueInfo[] {
     oldestAgeMs: db.nowMs - (queue.oldest(1)[0]?.sentMs ?? db.nowMs),
     deadLetterQueue: target,
     maxReceiveCount: receivesMax,
-    sources: catalog.sources(name, "", listedMax).filter((source) => call.may(source)),
-    tasks: tasks.map(({ number: _, id: __, ...task }) => task),
+    sources: sources.slice(0, listedMax).filter((source) => call.may(source)),
+    hasMoreSources: sources.length > listedMax,
+    tasks: tasks.map(({ number: _, ...task }) => task),
+    permitted: Object.entries(actionsOf)
+      .filter(([, actions]) => actions.every((action) => call.may(name, action)))
+      .map(([operation]) => operation),
     attributes: settings.attributes,
     tags: call.may(name, "ListQueueTags") ? settings.tags : {},
   };
@@ -90,7 +111,8 @@ function peeked(message: Message, content: Buffer, nowMs: number): PeekedMessage
   const { sentMs, receives, group, source, dueMs } = message;
   const state = dueMs <= nowMs ? "visible" : receives > 0 ? "in flight" : "delayed";
   const attributes = (envelope.attributes ?? []).map(([name, type, value]) => {
-    return { name, type, value: value.slice(0, shownValueLength).toWellFormed() };
+    const isCut = value.length > shownValueLength;
+    return { name, type, value: value.slice(0, shownValueLength).toWellFormed(), isCut };
   });
   const shown = { body: body.toString("utf8", 0, shownBodyBytes), bodyBytes: body.length };
   return { id: uuidOf(message.id), ...shown, state, sentMs, receives, group, source, attributes };
@@ -120,6 +142,16 @@ async function create(call: Call, { queue, attributes }: Parameters<QueueOperati
   if (isFifoName(queue)) Attributes.set("FifoQueue", "true");
   await CreateQueue.run(call, { QueueName: queue, Attributes });
   return !existed;
+}
+
+async function redrive(call: Call, asked: Parameters<QueueOperations["redrive"]>[1]) {
+  const { queue, destination, rate } = asked;
+  await call.read(queue, () => {});
+  await requireId(call, queue, asked.id);
+  if (asked.cancel) return cancel(call, queue, asked.taskId || null);
+  if (destination !== "" && !isQueueName(destination))
+    throw new StrongroomError("QUEUE_UNKNOWN", "the destination is not the name of a queue");
+  return (await start(call, queue, destination || null, rate || undefined)).count;
 }
 
 function accessKeyOperations({ engine, host }: Parts) {
@@ -196,14 +228,16 @@ export function queueOperations(parts: Parts): QueueOperations {
             ...(await readInternal(parts.engine(), (db) => infoOf(call, db, name)).catch(failed)),
           );
         }
-        return { queues, next: isCut ? names[listedMax - 1] : "" };
+        const mayCreate = call.may(null, "CreateQueue");
+        return { queues, next: isCut ? names[listedMax - 1] : "", mayCreate };
       }),
     idOf: async (name) => (isQueueName(name) ? queueIdOf(parts, name) : ""),
     peek: (user, { queue, count }) =>
       as(user, "ReceiveMessage", queue, (call) => peek(call, queue, count)),
     create: (user, asked) => as(user, "CreateQueue", null, (call) => create(call, asked)),
-    send: (user, { queue, body, group, token }) =>
+    send: (user, { queue, id, body, group, token }) =>
       as(user, "SendMessage", queue, async (call) => {
+        await requireId(call, queue, id);
         const sent = await SendMessage.run(call, {
           QueueUrl: queue,
           MessageBody: body,
@@ -212,13 +246,14 @@ export function queueOperations(parts: Parts): QueueOperations {
         });
         return sent?.MessageId as string;
       }),
-    purge: (user, { queue }) => as(user, "PurgeQueue", queue, (call) => purge(call, queue)),
-    redrive: (user, { queue, destination, rate, cancel: isCancel }) =>
-      as(user, isCancel ? "CancelMessageMoveTask" : "StartMessageMoveTask", queue, async (call) => {
-        await call.read(queue, () => {});
-        if (isCancel) return cancel(call, queue, null);
-        if (destination !== "" && !isQueueName(destination)) throw noSuchQueue();
-        return (await start(call, queue, destination || null, rate || undefined)).count;
+    purge: (user, { queue, id }) =>
+      as(user, "PurgeQueue", queue, async (call) => {
+        await requireId(call, queue, id);
+        return purge(call, queue);
       }),
+    redrive: (user, asked) => {
+      const permission = asked.cancel ? "CancelMessageMoveTask" : "StartMessageMoveTask";
+      return as(user, permission, asked.queue, (call) => redrive(call, asked));
+    },
   };
 }

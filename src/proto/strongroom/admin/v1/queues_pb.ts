@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file strongroom/admin/v1/queues.proto.
  */
 export const file_strongroom_admin_v1_queues: GenFile = /*@__PURE__*/
-  fileDesc("CiBzdHJvbmdyb29tL2FkbWluL3YxL3F1ZXVlcy5wcm90bxITc3Ryb25ncm9vbS5hZG1pbi52MSLJAwoFUXVldWUSDAoEbmFtZRgBIAEoCRIMCgRmaWZvGAIgASgIEg8KB3Zpc2libGUYAyABKAQSEQoJaW5fZmxpZ2h0GAQgASgEEg8KB2RlbGF5ZWQYBSABKAQSFQoNb2xkZXN0X2FnZV9tcxgGIAEoBBIZChFkZWFkX2xldHRlcl9xdWV1ZRgHIAEoCRIZChFtYXhfcmVjZWl2ZV9jb3VudBgIIAEoDRIPCgdzb3VyY2VzGAkgAygJEjEKBXRhc2tzGAogAygLMiIuc3Ryb25ncm9vbS5hZG1pbi52MS5RdWV1ZU1vdmVUYXNrEj4KCmF0dHJpYnV0ZXMYCyADKAsyKi5zdHJvbmdyb29tLmFkbWluLnYxLlF1ZXVlLkF0dHJpYnV0ZXNFbnRyeRIyCgR0YWdzGAwgAygLMiQuc3Ryb25ncm9vbS5hZG1pbi52MS5RdWV1ZS5UYWdzRW50cnkSCgoCaWQYDSABKAkaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaKwoJVGFnc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEihwEKDVF1ZXVlTW92ZVRhc2sSDgoGc3RhdHVzGAEgASgJEhMKC2Rlc3RpbmF0aW9uGAIgASgJEgwKBHJhdGUYAyABKA0SDQoFbW92ZWQYBCABKAQSDwoHdG9fbW92ZRgFIAEoBBISCgpzdGFydGVkX21zGAYgASgEEg8KB2ZhaWx1cmUYByABKAkizQEKDFF1ZXVlTWVzc2FnZRIKCgJpZBgBIAEoCRIMCgRib2R5GAIgASgJEhIKCmJvZHlfYnl0ZXMYAyABKA0SDQoFc3RhdGUYBCABKAkSDwoHc2VudF9tcxgFIAEoBBIQCghyZWNlaXZlcxgGIAEoDRINCgVncm91cBgHIAEoCRIOCgZzb3VyY2UYCCABKAkSPgoKYXR0cmlidXRlcxgJIAMoCzIqLnN0cm9uZ3Jvb20uYWRtaW4udjEuUXVldWVNZXNzYWdlQXR0cmlidXRlIkIKFVF1ZXVlTWVzc2FnZUF0dHJpYnV0ZRIMCgRuYW1lGAEgASgJEgwKBHR5cGUYAiABKAkSDQoFdmFsdWUYAyABKAkiOQoJQWNjZXNzS2V5EgoKAmlkGAEgASgJEgwKBHVzZXIYAiABKAkSEgoKY3JlYXRlZF9tcxgDIAEoBCIyChFMaXN0UXVldWVzUmVxdWVzdBIOCgZwcmVmaXgYASABKAkSDQoFYWZ0ZXIYAiABKAkiTgoSTGlzdFF1ZXVlc1Jlc3BvbnNlEioKBnF1ZXVlcxgBIAMoCzIaLnN0cm9uZ3Jvb20uYWRtaW4udjEuUXVldWUSDAoEbmV4dBgCIAEoCSIzChNQZWVrTWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEg0KBWNvdW50GAIgASgNIksKFFBlZWtNZXNzYWdlc1Jlc3BvbnNlEjMKCG1lc3NhZ2VzGAEgAygLMiEuc3Ryb25ncm9vbS5hZG1pbi52MS5RdWV1ZU1lc3NhZ2UitwEKEkNyZWF0ZVF1ZXVlUmVxdWVzdBISCgpyZXF1ZXN0X2lkGAEgASgJEg0KBXF1ZXVlGAIgASgJEksKCmF0dHJpYnV0ZXMYAyADKAsyNy5zdHJvbmdyb29tLmFkbWluLnYxLkNyZWF0ZVF1ZXVlUmVxdWVzdC5BdHRyaWJ1dGVzRW50cnkaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiVAoSU2VuZE1lc3NhZ2VSZXF1ZXN0EhIKCnJlcXVlc3RfaWQYASABKAkSDQoFcXVldWUYAiABKAkSDAoEYm9keRgDIAEoCRINCgVncm91cBgEIAEoCSI2ChFQdXJnZVF1ZXVlUmVxdWVzdBISCgpyZXF1ZXN0X2lkGAEgASgJEg0KBXF1ZXVlGAIgASgJImsKE1JlZHJpdmVRdWV1ZVJlcXVlc3QSEgoKcmVxdWVzdF9pZBgBIAEoCRINCgVxdWV1ZRgCIAEoCRITCgtkZXN0aW5hdGlvbhgDIAEoCRIMCgRyYXRlGAQgASgNEg4KBmNhbmNlbBgFIAEoCCI6ChZDcmVhdGVBY2Nlc3NLZXlSZXF1ZXN0EhIKCnJlcXVlc3RfaWQYASABKAkSDAoEdXNlchgCIAEoCSIXChVMaXN0QWNjZXNzS2V5c1JlcXVlc3QiRgoWTGlzdEFjY2Vzc0tleXNSZXNwb25zZRIsCgRrZXlzGAEgAygLMh4uc3Ryb25ncm9vbS5hZG1pbi52MS5BY2Nlc3NLZXkiOAoWRGVsZXRlQWNjZXNzS2V5UmVxdWVzdBISCgpyZXF1ZXN0X2lkGAEgASgJEgoKAmlkGAIgASgJYgZwcm90bzM");
+  fileDesc("CiBzdHJvbmdyb29tL2FkbWluL3YxL3F1ZXVlcy5wcm90bxITc3Ryb25ncm9vbS5hZG1pbi52MSL2AwoFUXVldWUSDAoEbmFtZRgBIAEoCRIMCgRmaWZvGAIgASgIEg8KB3Zpc2libGUYAyABKAQSEQoJaW5fZmxpZ2h0GAQgASgEEg8KB2RlbGF5ZWQYBSABKAQSFQoNb2xkZXN0X2FnZV9tcxgGIAEoBBIZChFkZWFkX2xldHRlcl9xdWV1ZRgHIAEoCRIZChFtYXhfcmVjZWl2ZV9jb3VudBgIIAEoDRIPCgdzb3VyY2VzGAkgAygJEjEKBXRhc2tzGAogAygLMiIuc3Ryb25ncm9vbS5hZG1pbi52MS5RdWV1ZU1vdmVUYXNrEj4KCmF0dHJpYnV0ZXMYCyADKAsyKi5zdHJvbmdyb29tLmFkbWluLnYxLlF1ZXVlLkF0dHJpYnV0ZXNFbnRyeRIyCgR0YWdzGAwgAygLMiQuc3Ryb25ncm9vbS5hZG1pbi52MS5RdWV1ZS5UYWdzRW50cnkSCgoCaWQYDSABKAkSGAoQaGFzX21vcmVfc291cmNlcxgOIAEoCBIRCglwZXJtaXR0ZWQYDyADKAkaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaKwoJVGFnc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEikwEKDVF1ZXVlTW92ZVRhc2sSDgoGc3RhdHVzGAEgASgJEhMKC2Rlc3RpbmF0aW9uGAIgASgJEgwKBHJhdGUYAyABKA0SDQoFbW92ZWQYBCABKAQSDwoHdG9fbW92ZRgFIAEoBBISCgpzdGFydGVkX21zGAYgASgEEg8KB2ZhaWx1cmUYByABKAkSCgoCaWQYCCABKAkizQEKDFF1ZXVlTWVzc2FnZRIKCgJpZBgBIAEoCRIMCgRib2R5GAIgASgJEhIKCmJvZHlfYnl0ZXMYAyABKA0SDQoFc3RhdGUYBCABKAkSDwoHc2VudF9tcxgFIAEoBBIQCghyZWNlaXZlcxgGIAEoDRINCgVncm91cBgHIAEoCRIOCgZzb3VyY2UYCCABKAkSPgoKYXR0cmlidXRlcxgJIAMoCzIqLnN0cm9uZ3Jvb20uYWRtaW4udjEuUXVldWVNZXNzYWdlQXR0cmlidXRlIlIKFVF1ZXVlTWVzc2FnZUF0dHJpYnV0ZRIMCgRuYW1lGAEgASgJEgwKBHR5cGUYAiABKAkSDQoFdmFsdWUYAyABKAkSDgoGaXNfY3V0GAQgASgIIjkKCUFjY2Vzc0tleRIKCgJpZBgBIAEoCRIMCgR1c2VyGAIgASgJEhIKCmNyZWF0ZWRfbXMYAyABKAQiMgoRTGlzdFF1ZXVlc1JlcXVlc3QSDgoGcHJlZml4GAEgASgJEg0KBWFmdGVyGAIgASgJImIKEkxpc3RRdWV1ZXNSZXNwb25zZRIqCgZxdWV1ZXMYASADKAsyGi5zdHJvbmdyb29tLmFkbWluLnYxLlF1ZXVlEgwKBG5leHQYAiABKAkSEgoKbWF5X2NyZWF0ZRgDIAEoCCIzChNQZWVrTWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEg0KBWNvdW50GAIgASgNIksKFFBlZWtNZXNzYWdlc1Jlc3BvbnNlEjMKCG1lc3NhZ2VzGAEgAygLMiEuc3Ryb25ncm9vbS5hZG1pbi52MS5RdWV1ZU1lc3NhZ2UitwEKEkNyZWF0ZVF1ZXVlUmVxdWVzdBISCgpyZXF1ZXN0X2lkGAEgASgJEg0KBXF1ZXVlGAIgASgJEksKCmF0dHJpYnV0ZXMYAyADKAsyNy5zdHJvbmdyb29tLmFkbWluLnYxLkNyZWF0ZVF1ZXVlUmVxdWVzdC5BdHRyaWJ1dGVzRW50cnkaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiYAoSU2VuZE1lc3NhZ2VSZXF1ZXN0EhIKCnJlcXVlc3RfaWQYASABKAkSDQoFcXVldWUYAiABKAkSDAoEYm9keRgDIAEoCRINCgVncm91cBgEIAEoCRIKCgJpZBgFIAEoCSJCChFQdXJnZVF1ZXVlUmVxdWVzdBISCgpyZXF1ZXN0X2lkGAEgASgJEg0KBXF1ZXVlGAIgASgJEgoKAmlkGAMgASgJIogBChNSZWRyaXZlUXVldWVSZXF1ZXN0EhIKCnJlcXVlc3RfaWQYASABKAkSDQoFcXVldWUYAiABKAkSEwoLZGVzdGluYXRpb24YAyABKAkSDAoEcmF0ZRgEIAEoDRIOCgZjYW5jZWwYBSABKAgSCgoCaWQYBiABKAkSDwoHdGFza19pZBgHIAEoCSI6ChZDcmVhdGVBY2Nlc3NLZXlSZXF1ZXN0EhIKCnJlcXVlc3RfaWQYASABKAkSDAoEdXNlchgCIAEoCSIXChVMaXN0QWNjZXNzS2V5c1JlcXVlc3QiRgoWTGlzdEFjY2Vzc0tleXNSZXNwb25zZRIsCgRrZXlzGAEgAygLMh4uc3Ryb25ncm9vbS5hZG1pbi52MS5BY2Nlc3NLZXkiOAoWRGVsZXRlQWNjZXNzS2V5UmVxdWVzdBISCgpyZXF1ZXN0X2lkGAEgASgJEgoKAmlkGAIgASgJYgZwcm90bzM");
 
 /**
  * @generated from message strongroom.admin.v1.Queue
@@ -95,6 +95,18 @@ export type Queue = Message<"strongroom.admin.v1.Queue"> & {
    * @generated from field: string id = 13;
    */
   id: string;
+
+  /**
+   * @generated from field: bool has_more_sources = 14;
+   */
+  hasMoreSources: boolean;
+
+  /**
+   * What the caller's rules allow: peek, send, purge, redrive and cancel.
+   *
+   * @generated from field: repeated string permitted = 15;
+   */
+  permitted: string[];
 };
 
 /**
@@ -150,6 +162,11 @@ export type QueueMoveTask = Message<"strongroom.admin.v1.QueueMoveTask"> & {
    * @generated from field: string failure = 7;
    */
   failure: string;
+
+  /**
+   * @generated from field: string id = 8;
+   */
+  id: string;
 };
 
 /**
@@ -242,6 +259,11 @@ export type QueueMessageAttribute = Message<"strongroom.admin.v1.QueueMessageAtt
    * @generated from field: string value = 3;
    */
   value: string;
+
+  /**
+   * @generated from field: bool is_cut = 4;
+   */
+  isCut: boolean;
 };
 
 /**
@@ -319,6 +341,13 @@ export type ListQueuesResponse = Message<"strongroom.admin.v1.ListQueuesResponse
    * @generated from field: string next = 2;
    */
   next: string;
+
+  /**
+   * The caller may create queues, though perhaps not with every name.
+   *
+   * @generated from field: bool may_create = 3;
+   */
+  mayCreate: boolean;
 };
 
 /**
@@ -425,6 +454,13 @@ export type SendMessageRequest = Message<"strongroom.admin.v1.SendMessageRequest
    * @generated from field: string group = 4;
    */
   group: string;
+
+  /**
+   * If set, a queue with another `id` is refused with DATA_CHANGED.
+   *
+   * @generated from field: string id = 5;
+   */
+  id: string;
 };
 
 /**
@@ -447,6 +483,13 @@ export type PurgeQueueRequest = Message<"strongroom.admin.v1.PurgeQueueRequest">
    * @generated from field: string queue = 2;
    */
   queue: string;
+
+  /**
+   * If set, a queue with another `id` is refused with DATA_CHANGED.
+   *
+   * @generated from field: string id = 3;
+   */
+  id: string;
 };
 
 /**
@@ -492,6 +535,20 @@ export type RedriveQueueRequest = Message<"strongroom.admin.v1.RedriveQueueReque
    * @generated from field: bool cancel = 5;
    */
   cancel: boolean;
+
+  /**
+   * If set, a queue with another `id` is refused with DATA_CHANGED.
+   *
+   * @generated from field: string id = 6;
+   */
+  id: string;
+
+  /**
+   * The task to cancel. Default: the newest one.
+   *
+   * @generated from field: string task_id = 7;
+   */
+  taskId: string;
 };
 
 /**
