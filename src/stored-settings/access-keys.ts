@@ -44,6 +44,13 @@ export class AccessKeys {
       .flatMap((name) => this.get(name.slice(accessKeyRows.length)) ?? []);
   }
 
+  /** The number of keys, by user. */
+  get counts(): ReadonlyMap<string, number> {
+    const counts = new Map<string, number>();
+    for (const { user } of this.all) counts.set(user, (counts.get(user) ?? 0) + 1);
+    return counts;
+  }
+
   /** @throws CommandError if the user does not exist, or if the node does not accept writes. */
   add({ id, user, secret, createdMs }: AccessKey): Promise<void> {
     const { rows } = this;

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { StrongroomError } from "../base/errors.ts";
 import { AuditRules, isAuditRule, rulePrefix } from "../state/acl/audit-rules.ts";
 import { isMissing } from "../state/acl/missing.ts";
 import { isBlank } from "../state/acl/selector-rules.ts";
@@ -45,7 +46,7 @@ function isEqual(one: string, other: string): boolean {
 }
 
 /** True for a rule of ACL SETUSER that revokes all credentials, including access keys. */
-const isReset = (rule: string): boolean => /^reset(pass)?$/i.test(rule);
+export const isReset = (rule: string): boolean => /^reset(pass)?$/i.test(rule);
 
 /**
  * True if the line of an ACL file amounts to such a rule: it replaces all passwords, or leaves a
@@ -63,6 +64,17 @@ export interface UserChange {
   readonly name: string;
   readonly before: User | null;
   readonly after: User | null;
+}
+
+/** What a caller other than ACL SETUSER and ACL DELUSER may add to its change. */
+interface Terms {
+  /**
+   * The user must still have this result of `versionOf`. The write is conditional on the user's
+   * row, and is planned again if that has changed, so the check holds at its place in the log.
+   */
+  readonly version?: string;
+  /** Overrides what the rules imply. */
+  readonly revokesAccessKeys?: boolean;
 }
 
 /** The contents of one write. */
@@ -159,6 +171,25 @@ export class UserDirectory {
   /** Differs between a deleted user and a later one of the same name. */
   generationOf(name: string): string {
     return this.rows.get(generationRows + name);
+  }
+
+  /**
+   * Changes whenever the user or its number of access keys does. It is "" if there is no such user.
+   * Hazard: it can confirm a guessed password, like the digests in ACL LIST.
+   */
+  versionOf(name: string, accessKeys = this.accessKeys.counts): string {
+    const user = this.users.get(name);
+    if (user === undefined) return "";
+    const text = `${this.generationOf(name)} ${accessKeys.get(name) ?? 0} ${user}`;
+    return this.host.sha256(Buffer.from(text)).toString("hex");
+  }
+
+  /** @throws DATA_CHANGED unless the user has this version, or none is given. */
+  requireVersion(name: string, version: string | undefined): void {
+    if (version === undefined || version === this.versionOf(name)) return;
+    if (version === "") throw new StrongroomError("DATA_CHANGED", "this user already exists");
+    const change = this.users.has(name) ? "changed" : "deleted";
+    throw new StrongroomError("DATA_CHANGED", `this user has been ${change}`);
   }
 
   private refresh(name: string): void {
@@ -281,17 +312,18 @@ export class UserDirectory {
    * Creates or changes a user. An invalid rule changes nothing. Errors never quote passwords.
    * `reset` and `resetpass` also delete the user's access keys.
    * @param words - Rules of ACL SETUSER.
-   * @throws CommandError
+   * @throws CommandError, DATA_CHANGED.
    */
-  async set(name: string, words: readonly string[]): Promise<UserChange[]> {
+  async set(name: string, words: readonly string[], terms: Terms = {}): Promise<UserChange[]> {
     if (isBlank(name))
       throw new CommandError("ERR Usernames can't contain spaces or null characters");
     const { merged, open } = mergeSelectors(words);
     if (open !== null)
       throw new CommandError(`ERR Unmatched parenthesis in acl selector starting at '${open}'.`);
-    const reset = merged.some(isReset) ? [name] : [];
+    const reset = (terms.revokesAccessKeys ?? merged.some(isReset)) ? [name] : [];
     let changes: UserChange[] = [];
     await this.rows.commit(() => {
+      this.requireVersion(name, terms.version);
       const users = new Map([[name, this.changed(name, merged)]]);
       changes = this.changesTo(users);
       return this.rowsOf(users, reset);
@@ -318,12 +350,13 @@ export class UserDirectory {
     return user;
   }
 
-  /** Deletes users. @returns one change for each that existed. @throws CommandError */
-  async delete(names: readonly string[]): Promise<UserChange[]> {
+  /** Deletes users. @returns one change for each that existed. @throws as `set`. */
+  async delete(names: readonly string[], { version }: Terms = {}): Promise<UserChange[]> {
     if (names.includes(defaultName))
       throw new CommandError("ERR The 'default' user cannot be removed");
     let changes: UserChange[] = [];
     await this.rows.commit(() => {
+      for (const name of names) this.requireVersion(name, version);
       const found = names.filter((name) => this.users.has(name));
       const users = new Map(found.map((name) => [name, null]));
       changes = this.changesTo(users);

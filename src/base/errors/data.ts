@@ -35,4 +35,16 @@ export const dataErrors = {
     kept: "all acknowledged writes are durable, and the change happens at most once",
     todo: "check whether the write was applied before you repeat it",
   },
+  USER_REFUSED: {
+    retryable: false,
+    what: "the change of the user was rejected",
+    kept: "the user is unchanged",
+    todo: "correct the name or the rules, which docs/operations/users.md describes",
+  },
+  USER_CHANGE_PARTIAL: {
+    retryable: false,
+    what: "the change of the user has not reached all groups",
+    kept: "it is durable in the groups that it has reached",
+    todo: "open the user again and repeat the change, or run `strongroom cluster sync-users`",
+  },
 } as const satisfies Record<string, ErrorRow>;

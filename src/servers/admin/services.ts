@@ -56,6 +56,7 @@ export const methodRights: ReadonlyMap<DescMethod, Right> = new Map([
   ...rightsOf(DataService, {
     runCommands: "user",
     watch: "user",
+    changeUser: "user",
     createKeyLink: "user",
     openKeyLink: "user",
     getDataInfo: "login",

@@ -21,6 +21,8 @@ const slowCommandsMax = 200;
 const textBytesMax = 256;
 
 const bytesOf = (text: string): Buffer => Buffer.from(text, "latin1");
+const clipped = (text: string): string =>
+  text.length > textBytesMax ? `${text.slice(0, textBytesMax)}...` : text;
 
 export function listClients(
   server: RedisServer,
@@ -35,9 +37,9 @@ export function listClients(
     return {
       id: BigInt(client.clientId),
       address: client.address,
-      user: bytesOf(user.name.slice(0, textBytesMax)),
-      name: bytesOf(showsNames ? name.slice(0, textBytesMax) : ""),
-      library: library.slice(0, textBytesMax),
+      user: bytesOf(clipped(user.name)),
+      name: bytesOf(showsNames ? clipped(name) : ""),
+      library: clipped(library),
       database: db,
       flags: flagsOf(server, client),
       lastCommand: client.lastCommand === "NULL" ? "" : titleOf(client.lastCommand),
@@ -104,6 +106,7 @@ export function listUsers(
   const clients = Map.groupBy(server.clients.values(), ({ session }) =>
     session.authenticated ? session.user.name : null,
   );
+  const accessKeys = server.users.accessKeys.counts;
   const users = server.users.all.map(({ name, enabled, nopass, passwords, root, selectors }) => ({
     name: bytesOf(name),
     enabled,
@@ -111,6 +114,8 @@ export function listUsers(
     passwords: passwords.length,
     rules: bytesOf([rulesOf(root), ...selectors.map((one) => `(${rulesOf(one)})`)].join(" ")),
     clients: clients.get(name)?.length ?? 0,
+    version: hasPatterns ? server.users.versionOf(name, accessKeys) : "",
+    accessKeys: accessKeys.get(name) ?? 0,
   }));
   return { users, hasPatterns };
 }

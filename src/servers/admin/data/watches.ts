@@ -88,14 +88,15 @@ export class Watches {
     return { watchId, events, skipped, ended };
   }
 
-  async #start(server: RedisServer, user: User, actor: Actor, { monitor, channel }: WatchRequest) {
+  async #start(server: RedisServer, user: User, actor: Actor, request: WatchRequest) {
+    const { monitor, channel, literal } = request;
     const { countMax, ofUserMax, channelBytesMax } = watchLimits;
     if (monitor === channel.length > 0 || channel.length > channelBytesMax)
       throw new StrongroomError(
         "ADMIN_REQUEST_INVALID",
         "give monitor, or a channel of up to 1 KiB",
       );
-    const isPattern = /[*?[]/.test(Buffer.from(channel).toString("latin1"));
+    const isPattern = !literal && /[*?[]/.test(Buffer.from(channel).toString("latin1"));
     const command = monitor ? "monitor" : isPattern ? "psubscribe" : "subscribe";
     requirePermitted(user, command);
     const own = [...this.#all.values()].filter(({ owner }) => owner === user.name);

@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file strongroom/admin/v1/data.proto.
  */
 export const file_strongroom_admin_v1_data: GenFile = /*@__PURE__*/
-  fileDesc("Ch5zdHJvbmdyb29tL2FkbWluL3YxL2RhdGEucHJvdG8SE3N0cm9uZ3Jvb20uYWRtaW4udjEiFAoSR2V0RGF0YUluZm9SZXF1ZXN0IsUBChNHZXREYXRhSW5mb1Jlc3BvbnNlEhEKCWRhdGFiYXNlcxgBIAEoDRIOCgZncm91cHMYAiADKA0SLAoFbm9kZXMYAyADKAsyHS5zdHJvbmdyb29tLmFkbWluLnYxLkRhdGFOb2RlEjIKCGNvbW1hbmRzGAQgAygLMiAuc3Ryb25ncm9vbS5hZG1pbi52MS5Db21tYW5kSGludBITCgtzbG90X2xheW91dBgFIAEoCRIUCgx1bnJlc3RyaWN0ZWQYBiABKAgiSgoIRGF0YU5vZGUSDwoHbm9kZV9pZBgBIAEoCRINCgVncm91cBgCIAEoDRIPCgdhZGRyZXNzGAMgASgJEg0KBWxlYWRzGAQgASgIInUKC0NvbW1hbmRIaW50EgwKBG5hbWUYASABKAkSDgoGc3ludGF4GAIgASgJEg8KB3N1bW1hcnkYAyABKAkSEQoJcGVybWl0dGVkGAQgASgIEhMKC2Rlc3RydWN0aXZlGAUgASgIEg8KB2NoYW5nZXMYBiABKAgiGAoHQ29tbWFuZBINCgV3b3JkcxgBIAMoDCJ1CgtFeHBlY3RhdGlvbhItCgdjb21tYW5kGAEgASgLMhwuc3Ryb25ncm9vbS5hZG1pbi52MS5Db21tYW5kEg0KBXJlcGx5GAIgASgMEigKBHNlZW4YAyABKAsyGi5zdHJvbmdyb29tLmFkbWluLnYxLlJlcGx5IqsCChJSdW5Db21tYW5kc1JlcXVlc3QSEAoIZGF0YWJhc2UYASABKA0SLgoIY29tbWFuZHMYAiADKAsyHC5zdHJvbmdyb29tLmFkbWluLnYxLkNvbW1hbmQSEgoFZ3JvdXAYAyABKA1IAIgBARIOCgZhdG9taWMYBCABKAgSMAoGZXhwZWN0GAUgASgLMiAuc3Ryb25ncm9vbS5hZG1pbi52MS5FeHBlY3RhdGlvbhI1CgthbHNvX2V4cGVjdBgJIAMoCzIgLnN0cm9uZ3Jvb20uYWRtaW4udjEuRXhwZWN0YXRpb24SEQoJY29uZmlybWVkGAYgASgIEhgKEHN0cmluZ19ieXRlc19tYXgYByABKA0SDwoHZHJ5X3J1bhgIIAEoCEIICgZfZ3JvdXAiQgoTUnVuQ29tbWFuZHNSZXNwb25zZRIrCgdyZXBsaWVzGAEgAygLMhouc3Ryb25ncm9vbS5hZG1pbi52MS5SZXBseSJuCgVSZXBseRIMCgRraW5kGAEgASgJEgwKBHRleHQYAiABKAwSKQoFaXRlbXMYAyADKAsyGi5zdHJvbmdyb29tLmFkbWluLnYxLlJlcGx5Eg4KBmxlbmd0aBgEIAEoDRIOCgZkaWdlc3QYBSABKAwiNQoUQ3JlYXRlS2V5TGlua1JlcXVlc3QSEAoIZGF0YWJhc2UYASABKA0SCwoDa2V5GAIgASgMIiYKFUNyZWF0ZUtleUxpbmtSZXNwb25zZRINCgV0b2tlbhgBIAEoCSIjChJPcGVuS2V5TGlua1JlcXVlc3QSDQoFdG9rZW4YASABKAkiQwoTT3BlbktleUxpbmtSZXNwb25zZRINCgVmb3VuZBgBIAEoCBIQCghkYXRhYmFzZRgCIAEoDRILCgNrZXkYAyABKAwiYQoMV2F0Y2hSZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkSEAoId2F0Y2hfaWQYAiABKAkSDwoHbW9uaXRvchgDIAEoCBIPCgdjaGFubmVsGAQgASgMEgwKBHN0b3AYBSABKAgicgoNV2F0Y2hSZXNwb25zZRIQCgh3YXRjaF9pZBgBIAEoCRIvCgZldmVudHMYAiADKAsyHy5zdHJvbmdyb29tLmFkbWluLnYxLldhdGNoRXZlbnQSDwoHc2tpcHBlZBgDIAEoDRINCgVlbmRlZBgEIAEoCCJICgpXYXRjaEV2ZW50Eg8KB3RpbWVfbXMYASABKAQSDgoGc291cmNlGAIgASgMEgwKBHRleHQYAyABKAwSCwoDY3V0GAQgASgIIiUKEkxpc3RDbGllbnRzUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJIlYKE0xpc3RDbGllbnRzUmVzcG9uc2USMAoHY2xpZW50cxgBIAMoCzIfLnN0cm9uZ3Jvb20uYWRtaW4udjEuQ2xpZW50SW5mbxINCgV0b3RhbBgCIAEoDSLxAQoKQ2xpZW50SW5mbxIKCgJpZBgBIAEoBBIPCgdhZGRyZXNzGAIgASgJEgwKBHVzZXIYAyABKAwSDAoEbmFtZRgEIAEoDBIPCgdsaWJyYXJ5GAUgASgJEhAKCGRhdGFiYXNlGAYgASgNEg0KBWZsYWdzGAcgASgJEhQKDGxhc3RfY29tbWFuZBgIIAEoCRITCgthZ2Vfc2Vjb25kcxgJIAEoDRIUCgxpZGxlX3NlY29uZHMYCiABKA0SEAoIY29tbWFuZHMYCyABKAQSFAoMbWVtb3J5X2J5dGVzGAwgASgEEg8KB3JlbGF5ZWQYDSABKAgiQAoQRW5kQ2xpZW50UmVxdWVzdBIPCgdub2RlX2lkGAEgASgJEgoKAmlkGAIgASgEEg8KB2FkZHJlc3MYAyABKAkiIgoRRW5kQ2xpZW50UmVzcG9uc2USDQoFZW5kZWQYASABKAgiJAoRR2V0U2xvd0xvZ1JlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCSJ/ChJHZXRTbG93TG9nUmVzcG9uc2USMgoIY29tbWFuZHMYASADKAsyIC5zdHJvbmdyb29tLmFkbWluLnYxLlNsb3dDb21tYW5kEh4KFnRocmVzaG9sZF9taWNyb3NlY29uZHMYAiABKAMSFQoNaGFzX2FyZ3VtZW50cxgDIAEoCCJyCgtTbG93Q29tbWFuZBIKCgJpZBgBIAEoBBIPCgd0aW1lX21zGAIgASgEEhQKDG1pY3Jvc2Vjb25kcxgDIAEoBBIMCgRuYW1lGAQgASgJEhEKCWFyZ3VtZW50cxgFIAMoDBIPCgdhZGRyZXNzGAYgASgJIkkKEkdldEF1ZGl0TG9nUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJEgwKBHBhZ2UYAiABKAkSFAoMb25seV9kZW5pYWxzGAMgASgIIkQKE0dldEF1ZGl0TG9nUmVzcG9uc2USDwoHZW5hYmxlZBgBIAEoCBINCgVsaW5lcxgCIAMoCRINCgVvbGRlchgDIAEoCSIjChBMaXN0VXNlcnNSZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkiVwoRTGlzdFVzZXJzUmVzcG9uc2USLAoFdXNlcnMYASADKAsyHS5zdHJvbmdyb29tLmFkbWluLnYxLlVzZXJJbmZvEhQKDGhhc19wYXR0ZXJucxgCIAEoCCJxCghVc2VySW5mbxIMCgRuYW1lGAEgASgMEg8KB2VuYWJsZWQYAiABKAgSEwoLbm9fcGFzc3dvcmQYAyABKAgSEQoJcGFzc3dvcmRzGAQgASgNEg0KBXJ1bGVzGAUgASgMEg8KB2NsaWVudHMYBiABKA0yxgcKC0RhdGFTZXJ2aWNlEmAKC0dldERhdGFJbmZvEicuc3Ryb25ncm9vbS5hZG1pbi52MS5HZXREYXRhSW5mb1JlcXVlc3QaKC5zdHJvbmdyb29tLmFkbWluLnYxLkdldERhdGFJbmZvUmVzcG9uc2USYAoLUnVuQ29tbWFuZHMSJy5zdHJvbmdyb29tLmFkbWluLnYxLlJ1bkNvbW1hbmRzUmVxdWVzdBooLnN0cm9uZ3Jvb20uYWRtaW4udjEuUnVuQ29tbWFuZHNSZXNwb25zZRJmCg1DcmVhdGVLZXlMaW5rEikuc3Ryb25ncm9vbS5hZG1pbi52MS5DcmVhdGVLZXlMaW5rUmVxdWVzdBoqLnN0cm9uZ3Jvb20uYWRtaW4udjEuQ3JlYXRlS2V5TGlua1Jlc3BvbnNlEmAKC09wZW5LZXlMaW5rEicuc3Ryb25ncm9vbS5hZG1pbi52MS5PcGVuS2V5TGlua1JlcXVlc3QaKC5zdHJvbmdyb29tLmFkbWluLnYxLk9wZW5LZXlMaW5rUmVzcG9uc2USTgoFV2F0Y2gSIS5zdHJvbmdyb29tLmFkbWluLnYxLldhdGNoUmVxdWVzdBoiLnN0cm9uZ3Jvb20uYWRtaW4udjEuV2F0Y2hSZXNwb25zZRJgCgtMaXN0Q2xpZW50cxInLnN0cm9uZ3Jvb20uYWRtaW4udjEuTGlzdENsaWVudHNSZXF1ZXN0Giguc3Ryb25ncm9vbS5hZG1pbi52MS5MaXN0Q2xpZW50c1Jlc3BvbnNlEloKCUVuZENsaWVudBIlLnN0cm9uZ3Jvb20uYWRtaW4udjEuRW5kQ2xpZW50UmVxdWVzdBomLnN0cm9uZ3Jvb20uYWRtaW4udjEuRW5kQ2xpZW50UmVzcG9uc2USXQoKR2V0U2xvd0xvZxImLnN0cm9uZ3Jvb20uYWRtaW4udjEuR2V0U2xvd0xvZ1JlcXVlc3QaJy5zdHJvbmdyb29tLmFkbWluLnYxLkdldFNsb3dMb2dSZXNwb25zZRJgCgtHZXRBdWRpdExvZxInLnN0cm9uZ3Jvb20uYWRtaW4udjEuR2V0QXVkaXRMb2dSZXF1ZXN0Giguc3Ryb25ncm9vbS5hZG1pbi52MS5HZXRBdWRpdExvZ1Jlc3BvbnNlEloKCUxpc3RVc2VycxIlLnN0cm9uZ3Jvb20uYWRtaW4udjEuTGlzdFVzZXJzUmVxdWVzdBomLnN0cm9uZ3Jvb20uYWRtaW4udjEuTGlzdFVzZXJzUmVzcG9uc2ViBnByb3RvMw");
+  fileDesc("Ch5zdHJvbmdyb29tL2FkbWluL3YxL2RhdGEucHJvdG8SE3N0cm9uZ3Jvb20uYWRtaW4udjEiFAoSR2V0RGF0YUluZm9SZXF1ZXN0IsUBChNHZXREYXRhSW5mb1Jlc3BvbnNlEhEKCWRhdGFiYXNlcxgBIAEoDRIOCgZncm91cHMYAiADKA0SLAoFbm9kZXMYAyADKAsyHS5zdHJvbmdyb29tLmFkbWluLnYxLkRhdGFOb2RlEjIKCGNvbW1hbmRzGAQgAygLMiAuc3Ryb25ncm9vbS5hZG1pbi52MS5Db21tYW5kSGludBITCgtzbG90X2xheW91dBgFIAEoCRIUCgx1bnJlc3RyaWN0ZWQYBiABKAgiSgoIRGF0YU5vZGUSDwoHbm9kZV9pZBgBIAEoCRINCgVncm91cBgCIAEoDRIPCgdhZGRyZXNzGAMgASgJEg0KBWxlYWRzGAQgASgIInUKC0NvbW1hbmRIaW50EgwKBG5hbWUYASABKAkSDgoGc3ludGF4GAIgASgJEg8KB3N1bW1hcnkYAyABKAkSEQoJcGVybWl0dGVkGAQgASgIEhMKC2Rlc3RydWN0aXZlGAUgASgIEg8KB2NoYW5nZXMYBiABKAgiGAoHQ29tbWFuZBINCgV3b3JkcxgBIAMoDCJ1CgtFeHBlY3RhdGlvbhItCgdjb21tYW5kGAEgASgLMhwuc3Ryb25ncm9vbS5hZG1pbi52MS5Db21tYW5kEg0KBXJlcGx5GAIgASgMEigKBHNlZW4YAyABKAsyGi5zdHJvbmdyb29tLmFkbWluLnYxLlJlcGx5IqsCChJSdW5Db21tYW5kc1JlcXVlc3QSEAoIZGF0YWJhc2UYASABKA0SLgoIY29tbWFuZHMYAiADKAsyHC5zdHJvbmdyb29tLmFkbWluLnYxLkNvbW1hbmQSEgoFZ3JvdXAYAyABKA1IAIgBARIOCgZhdG9taWMYBCABKAgSMAoGZXhwZWN0GAUgASgLMiAuc3Ryb25ncm9vbS5hZG1pbi52MS5FeHBlY3RhdGlvbhI1CgthbHNvX2V4cGVjdBgJIAMoCzIgLnN0cm9uZ3Jvb20uYWRtaW4udjEuRXhwZWN0YXRpb24SEQoJY29uZmlybWVkGAYgASgIEhgKEHN0cmluZ19ieXRlc19tYXgYByABKA0SDwoHZHJ5X3J1bhgIIAEoCEIICgZfZ3JvdXAiQgoTUnVuQ29tbWFuZHNSZXNwb25zZRIrCgdyZXBsaWVzGAEgAygLMhouc3Ryb25ncm9vbS5hZG1pbi52MS5SZXBseSJuCgVSZXBseRIMCgRraW5kGAEgASgJEgwKBHRleHQYAiABKAwSKQoFaXRlbXMYAyADKAsyGi5zdHJvbmdyb29tLmFkbWluLnYxLlJlcGx5Eg4KBmxlbmd0aBgEIAEoDRIOCgZkaWdlc3QYBSABKAwiNQoUQ3JlYXRlS2V5TGlua1JlcXVlc3QSEAoIZGF0YWJhc2UYASABKA0SCwoDa2V5GAIgASgMIiYKFUNyZWF0ZUtleUxpbmtSZXNwb25zZRINCgV0b2tlbhgBIAEoCSIjChJPcGVuS2V5TGlua1JlcXVlc3QSDQoFdG9rZW4YASABKAkiQwoTT3BlbktleUxpbmtSZXNwb25zZRINCgVmb3VuZBgBIAEoCBIQCghkYXRhYmFzZRgCIAEoDRILCgNrZXkYAyABKAwicgoMV2F0Y2hSZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkSEAoId2F0Y2hfaWQYAiABKAkSDwoHbW9uaXRvchgDIAEoCBIPCgdjaGFubmVsGAQgASgMEgwKBHN0b3AYBSABKAgSDwoHbGl0ZXJhbBgGIAEoCCJyCg1XYXRjaFJlc3BvbnNlEhAKCHdhdGNoX2lkGAEgASgJEi8KBmV2ZW50cxgCIAMoCzIfLnN0cm9uZ3Jvb20uYWRtaW4udjEuV2F0Y2hFdmVudBIPCgdza2lwcGVkGAMgASgNEg0KBWVuZGVkGAQgASgIIkgKCldhdGNoRXZlbnQSDwoHdGltZV9tcxgBIAEoBBIOCgZzb3VyY2UYAiABKAwSDAoEdGV4dBgDIAEoDBILCgNjdXQYBCABKAgiJQoSTGlzdENsaWVudHNSZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkiVgoTTGlzdENsaWVudHNSZXNwb25zZRIwCgdjbGllbnRzGAEgAygLMh8uc3Ryb25ncm9vbS5hZG1pbi52MS5DbGllbnRJbmZvEg0KBXRvdGFsGAIgASgNIvEBCgpDbGllbnRJbmZvEgoKAmlkGAEgASgEEg8KB2FkZHJlc3MYAiABKAkSDAoEdXNlchgDIAEoDBIMCgRuYW1lGAQgASgMEg8KB2xpYnJhcnkYBSABKAkSEAoIZGF0YWJhc2UYBiABKA0SDQoFZmxhZ3MYByABKAkSFAoMbGFzdF9jb21tYW5kGAggASgJEhMKC2FnZV9zZWNvbmRzGAkgASgNEhQKDGlkbGVfc2Vjb25kcxgKIAEoDRIQCghjb21tYW5kcxgLIAEoBBIUCgxtZW1vcnlfYnl0ZXMYDCABKAQSDwoHcmVsYXllZBgNIAEoCCJAChBFbmRDbGllbnRSZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkSCgoCaWQYAiABKAQSDwoHYWRkcmVzcxgDIAEoCSIiChFFbmRDbGllbnRSZXNwb25zZRINCgVlbmRlZBgBIAEoCCIkChFHZXRTbG93TG9nUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJIn8KEkdldFNsb3dMb2dSZXNwb25zZRIyCghjb21tYW5kcxgBIAMoCzIgLnN0cm9uZ3Jvb20uYWRtaW4udjEuU2xvd0NvbW1hbmQSHgoWdGhyZXNob2xkX21pY3Jvc2Vjb25kcxgCIAEoAxIVCg1oYXNfYXJndW1lbnRzGAMgASgIInIKC1Nsb3dDb21tYW5kEgoKAmlkGAEgASgEEg8KB3RpbWVfbXMYAiABKAQSFAoMbWljcm9zZWNvbmRzGAMgASgEEgwKBG5hbWUYBCABKAkSEQoJYXJndW1lbnRzGAUgAygMEg8KB2FkZHJlc3MYBiABKAkiSQoSR2V0QXVkaXRMb2dSZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkSDAoEcGFnZRgCIAEoCRIUCgxvbmx5X2RlbmlhbHMYAyABKAgiRAoTR2V0QXVkaXRMb2dSZXNwb25zZRIPCgdlbmFibGVkGAEgASgIEg0KBWxpbmVzGAIgAygJEg0KBW9sZGVyGAMgASgJIkEKEExpc3RVc2Vyc1JlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCRISCgVncm91cBgCIAEoDUgAiAEBQggKBl9ncm91cCJXChFMaXN0VXNlcnNSZXNwb25zZRIsCgV1c2VycxgBIAMoCzIdLnN0cm9uZ3Jvb20uYWRtaW4udjEuVXNlckluZm8SFAoMaGFzX3BhdHRlcm5zGAIgASgIIpcBCghVc2VySW5mbxIMCgRuYW1lGAEgASgMEg8KB2VuYWJsZWQYAiABKAgSEwoLbm9fcGFzc3dvcmQYAyABKAgSEQoJcGFzc3dvcmRzGAQgASgNEg0KBXJ1bGVzGAUgASgMEg8KB2NsaWVudHMYBiABKA0SDwoHdmVyc2lvbhgHIAEoCRITCgthY2Nlc3Nfa2V5cxgIIAEoDSKiAQoRQ2hhbmdlVXNlclJlcXVlc3QSDAoEbmFtZRgBIAEoDBIyCghleHBlY3RlZBgCIAMoCzIgLnN0cm9uZ3Jvb20uYWRtaW4udjEuVXNlclZlcnNpb24SDgoGZGVsZXRlGAMgASgIEg0KBXJ1bGVzGAQgASgMEhAKCHBhc3N3b3JkGAUgASgMEhoKEnJldm9rZV9hY2Nlc3Nfa2V5cxgGIAEoCCItCgtVc2VyVmVyc2lvbhINCgVncm91cBgBIAEoDRIPCgd2ZXJzaW9uGAIgASgJIhQKEkNoYW5nZVVzZXJSZXNwb25zZTKlCAoLRGF0YVNlcnZpY2USYAoLR2V0RGF0YUluZm8SJy5zdHJvbmdyb29tLmFkbWluLnYxLkdldERhdGFJbmZvUmVxdWVzdBooLnN0cm9uZ3Jvb20uYWRtaW4udjEuR2V0RGF0YUluZm9SZXNwb25zZRJgCgtSdW5Db21tYW5kcxInLnN0cm9uZ3Jvb20uYWRtaW4udjEuUnVuQ29tbWFuZHNSZXF1ZXN0Giguc3Ryb25ncm9vbS5hZG1pbi52MS5SdW5Db21tYW5kc1Jlc3BvbnNlEmYKDUNyZWF0ZUtleUxpbmsSKS5zdHJvbmdyb29tLmFkbWluLnYxLkNyZWF0ZUtleUxpbmtSZXF1ZXN0Giouc3Ryb25ncm9vbS5hZG1pbi52MS5DcmVhdGVLZXlMaW5rUmVzcG9uc2USYAoLT3BlbktleUxpbmsSJy5zdHJvbmdyb29tLmFkbWluLnYxLk9wZW5LZXlMaW5rUmVxdWVzdBooLnN0cm9uZ3Jvb20uYWRtaW4udjEuT3BlbktleUxpbmtSZXNwb25zZRJOCgVXYXRjaBIhLnN0cm9uZ3Jvb20uYWRtaW4udjEuV2F0Y2hSZXF1ZXN0GiIuc3Ryb25ncm9vbS5hZG1pbi52MS5XYXRjaFJlc3BvbnNlEmAKC0xpc3RDbGllbnRzEicuc3Ryb25ncm9vbS5hZG1pbi52MS5MaXN0Q2xpZW50c1JlcXVlc3QaKC5zdHJvbmdyb29tLmFkbWluLnYxLkxpc3RDbGllbnRzUmVzcG9uc2USWgoJRW5kQ2xpZW50EiUuc3Ryb25ncm9vbS5hZG1pbi52MS5FbmRDbGllbnRSZXF1ZXN0GiYuc3Ryb25ncm9vbS5hZG1pbi52MS5FbmRDbGllbnRSZXNwb25zZRJdCgpHZXRTbG93TG9nEiYuc3Ryb25ncm9vbS5hZG1pbi52MS5HZXRTbG93TG9nUmVxdWVzdBonLnN0cm9uZ3Jvb20uYWRtaW4udjEuR2V0U2xvd0xvZ1Jlc3BvbnNlEmAKC0dldEF1ZGl0TG9nEicuc3Ryb25ncm9vbS5hZG1pbi52MS5HZXRBdWRpdExvZ1JlcXVlc3QaKC5zdHJvbmdyb29tLmFkbWluLnYxLkdldEF1ZGl0TG9nUmVzcG9uc2USWgoJTGlzdFVzZXJzEiUuc3Ryb25ncm9vbS5hZG1pbi52MS5MaXN0VXNlcnNSZXF1ZXN0GiYuc3Ryb25ncm9vbS5hZG1pbi52MS5MaXN0VXNlcnNSZXNwb25zZRJdCgpDaGFuZ2VVc2VyEiYuc3Ryb25ncm9vbS5hZG1pbi52MS5DaGFuZ2VVc2VyUmVxdWVzdBonLnN0cm9uZ3Jvb20uYWRtaW4udjEuQ2hhbmdlVXNlclJlc3BvbnNlYgZwcm90bzM");
 
 /**
  * @generated from message strongroom.admin.v1.GetDataInfoRequest
@@ -493,6 +493,13 @@ export type WatchRequest = Message<"strongroom.admin.v1.WatchRequest"> & {
    * @generated from field: bool stop = 5;
    */
   stop: boolean;
+
+  /**
+   * `channel` is a name, whichever characters it contains.
+   *
+   * @generated from field: bool literal = 6;
+   */
+  literal: boolean;
 };
 
 /**
@@ -916,6 +923,13 @@ export type ListUsersRequest = Message<"strongroom.admin.v1.ListUsersRequest"> &
    * @generated from field: string node_id = 1;
    */
   nodeId: string;
+
+  /**
+   * Asks a node of this group instead.
+   *
+   * @generated from field: optional uint32 group = 2;
+   */
+  group?: number | undefined;
 };
 
 /**
@@ -988,6 +1002,20 @@ export type UserInfo = Message<"strongroom.admin.v1.UserInfo"> & {
    * @generated from field: uint32 clients = 6;
    */
   clients: number;
+
+  /**
+   * For ChangeUser. It is present only with `has_patterns`.
+   *
+   * @generated from field: string version = 7;
+   */
+  version: string;
+
+  /**
+   * The number of its keys for the SQS port.
+   *
+   * @generated from field: uint32 access_keys = 8;
+   */
+  accessKeys: number;
 };
 
 /**
@@ -996,6 +1024,95 @@ export type UserInfo = Message<"strongroom.admin.v1.UserInfo"> & {
  */
 export const UserInfoSchema: GenMessage<UserInfo> = /*@__PURE__*/
   messageDesc(file_strongroom_admin_v1_data, 28);
+
+/**
+ * @generated from message strongroom.admin.v1.ChangeUserRequest
+ */
+export type ChangeUserRequest = Message<"strongroom.admin.v1.ChangeUserRequest"> & {
+  /**
+   * @generated from field: bytes name = 1;
+   */
+  name: Uint8Array;
+
+  /**
+   * The user as the caller has seen it. In a group that is not listed, it must not exist.
+   * It is created only if no group is listed.
+   *
+   * @generated from field: repeated strongroom.admin.v1.UserVersion expected = 2;
+   */
+  expected: UserVersion[];
+
+  /**
+   * Deletes the user, and ignores the following fields.
+   *
+   * @generated from field: bool delete = 3;
+   */
+  delete: boolean;
+
+  /**
+   * Rules of ACL SETUSER, separated by spaces.
+   *
+   * @generated from field: bytes rules = 4;
+   */
+  rules: Uint8Array;
+
+  /**
+   * Replaces all passwords, unless it is empty.
+   *
+   * @generated from field: bytes password = 5;
+   */
+  password: Uint8Array;
+
+  /**
+   * Otherwise the access keys are kept, and the rules `reset` and `resetpass` are refused if there
+   * are any.
+   *
+   * @generated from field: bool revoke_access_keys = 6;
+   */
+  revokeAccessKeys: boolean;
+};
+
+/**
+ * Describes the message strongroom.admin.v1.ChangeUserRequest.
+ * Use `create(ChangeUserRequestSchema)` to create a new message.
+ */
+export const ChangeUserRequestSchema: GenMessage<ChangeUserRequest> = /*@__PURE__*/
+  messageDesc(file_strongroom_admin_v1_data, 29);
+
+/**
+ * @generated from message strongroom.admin.v1.UserVersion
+ */
+export type UserVersion = Message<"strongroom.admin.v1.UserVersion"> & {
+  /**
+   * @generated from field: uint32 group = 1;
+   */
+  group: number;
+
+  /**
+   * @generated from field: string version = 2;
+   */
+  version: string;
+};
+
+/**
+ * Describes the message strongroom.admin.v1.UserVersion.
+ * Use `create(UserVersionSchema)` to create a new message.
+ */
+export const UserVersionSchema: GenMessage<UserVersion> = /*@__PURE__*/
+  messageDesc(file_strongroom_admin_v1_data, 30);
+
+/**
+ * @generated from message strongroom.admin.v1.ChangeUserResponse
+ */
+export type ChangeUserResponse = Message<"strongroom.admin.v1.ChangeUserResponse"> & {
+};
+
+/**
+ * Describes the message strongroom.admin.v1.ChangeUserResponse.
+ * Use `create(ChangeUserResponseSchema)` to create a new message.
+ */
+export const ChangeUserResponseSchema: GenMessage<ChangeUserResponse> = /*@__PURE__*/
+  messageDesc(file_strongroom_admin_v1_data, 31);
 
 /**
  * @generated from service strongroom.admin.v1.DataService
@@ -1108,6 +1225,17 @@ export const DataService: GenService<{
     methodKind: "unary";
     input: typeof ListUsersRequestSchema;
     output: typeof ListUsersResponseSchema;
+  },
+  /**
+   * Creates, changes or deletes a user in every group. For a user who may run ACL LIST, and
+   * ACL SETUSER or ACL DELUSER. Returns DATA_CHANGED, USER_REFUSED and USER_CHANGE_PARTIAL.
+   *
+   * @generated from rpc strongroom.admin.v1.DataService.ChangeUser
+   */
+  changeUser: {
+    methodKind: "unary";
+    input: typeof ChangeUserRequestSchema;
+    output: typeof ChangeUserResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_strongroom_admin_v1_data, 0);

@@ -14,6 +14,10 @@ const records = (user: User | null): boolean =>
 
 export function reportChanges({ server, audit }: Call, changes: readonly UserChange[]): void {
   audit?.about(changes.map(subjectOfChange));
+  alarmIfRuleEnded(server, changes);
+}
+
+export function alarmIfRuleEnded(server: Call["server"], changes: readonly UserChange[]): void {
   const { length } = changes.filter(({ before, after }) => records(before) && !records(after));
   if (length > 0) server.engine.observers.alarm("audit-rule-deleted", `${length} rule(s)`);
 }

@@ -11,7 +11,7 @@ import { reportChanges } from "./changes.ts";
 /**
  * Applying rules takes quadratic time in their number, and the work is repeated at every startup.
  */
-const rulesMax = 10_000;
+export const rulesMax = 10_000;
 
 export const setuser = command({
   name: "setuser",
