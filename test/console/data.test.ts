@@ -344,7 +344,11 @@ test("activity: a user with the permission creates, edits and deletes users", as
   await visitor.sees("+del");
   await visitor.press("Edit bot");
   await redis.acl("SETUSER", "bot", "-@all", "+ttl");
-  await root.submit({ "New password": "new" }, "Save");
+  await visitor.dialog.getByLabel("New password").fill("new");
+  await visitor.press("Save");
+  await visitor.sees("DATA_CHANGED");
+  await visitor.press("Cancel");
+  await visitor.page.getByText("+del").waitFor({ state: "detached" });
   const rules = /^user bot on sanitize-payload #\w+ ~c:\* resetchannels -@all \+ttl$/;
   expect(await redis.acl("LIST")).toContainEqual(expect.stringMatching(rules));
   await visitor.press("Delete bot");

@@ -3,39 +3,51 @@
  * @module
  */
 import { useState } from "preact/hooks";
+import { nameInLine } from "../../../src/audit/names.ts";
 import { usePoll } from "../../api/poll.ts";
+import { Clipped } from "../../ui/clipped.tsx";
 import { Field } from "../../ui/controls.tsx";
 import { Badge, Card } from "../../ui/layout.tsx";
 import { Loaded } from "../../ui/states.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
-import { shortened, utf8 } from "../data/bytes.ts";
+import { escaped, utf8 } from "../data/bytes.ts";
 import { Pager } from "../data/parts.tsx";
 import { dataService } from "../data/redis.ts";
 
 /** The fields of a line as text. */
 type Line = Readonly<Record<string, string | undefined>>;
 
+/** The log has its own escapes, so a backslash is shown as it is. */
+const visible = (text: string): string => escaped(utf8(text)).replaceAll("\\\\", "\\");
+
+function textOf(value: unknown): string {
+  if (typeof value !== "object" || value === null) return visible(String(value));
+  if (Array.isArray(value)) return value.map(textOf).join(",");
+  return Object.entries(value)
+    .filter(([, inner]) => inner !== "")
+    .map(([name, inner]) => `${visible(name)} ${textOf(inner)}`)
+    .join(", ");
+}
+
 /** Anyone with write access to the file can put anything in a line. */
 function lineOf(json: string, n: number): Line {
-  const shown = (value: unknown): string =>
-    typeof value === "object" && value !== null && !Array.isArray(value)
-      ? Object.entries(value)
-          .filter(([, inner]) => inner !== "")
-          .map(([name, inner]) => `${name} ${shown(inner)}`)
-          .join(", ")
-      : shortened(utf8(String(value)), 80);
   try {
-    const fields = Object.entries(JSON.parse(json)).map(([name, value]) => [name, shown(value)]);
-    return { ...Object.fromEntries(fields), key: String(n) };
+    const fields = Object.entries(JSON.parse(json)).map(([name, value]) => {
+      const isName = name === "user" || name === "subject";
+      return [name, textOf(isName ? nameInLine(String(value)) : value)];
+    });
+    return { ...Object.fromEntries(fields), key: json };
   } catch {
     return { what: "A corrupted line", code: "unreadable", key: String(n) };
   }
 }
 
-const twoLines = (first?: string, second?: string) => (
+const twoLines = (first = "–", second = "") => (
   <div class="two-lines">
-    <bdi>{first ?? "–"}</bdi>
-    <small class="muted">{second}</small>
+    <Clipped text={first} max={120} />
+    <small class="muted">
+      <Clipped text={second} max={200} />
+    </small>
   </div>
 );
 
@@ -102,6 +114,9 @@ export function AuditLog({
           />
         )}
       </Loaded>
+      {poll.data?.enabled && poll.data.older === "" && (
+        <p class="muted">Files that another program has compressed or renamed are not shown.</p>
+      )}
       {poll.data && <Pager path={path} setPath={setPath} next={poll.data.older || null} />}
     </Card>
   );

@@ -6,22 +6,23 @@ import { useState } from "preact/hooks";
 import type { ClientInfo } from "../../../src/proto/strongroom/admin/v1/data_pb.ts";
 import { usePoll } from "../../api/poll.ts";
 import { useSession } from "../../api/session.ts";
+import { Clipped } from "../../ui/clipped.tsx";
 import { Button, Field } from "../../ui/controls.tsx";
 import { ChangeDialog } from "../../ui/dialog.tsx";
 import { bytes, count, duration, plural } from "../../ui/format.ts";
 import { Badge, Card } from "../../ui/layout.tsx";
 import { Loaded } from "../../ui/states.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
-import { fromArray, shortened } from "../data/bytes.ts";
+import { escaped, fromArray } from "../data/bytes.ts";
 import { dataService, type Redis } from "../data/redis.ts";
 
 const shownMax = 200;
 const states = { b: "blocked", P: "subscribed", O: "monitor", x: "in MULTI", t: "tracking" };
 
-const textOf = (array: Uint8Array): string => shortened(fromArray(array), 40);
+const textOf = (array: Uint8Array): string => escaped(fromArray(array));
 const seconds = (value: number): string => (value === 0 ? "0 s" : duration(value * 1000));
 const labelOf = ({ name, library }: ClientInfo): string =>
-  [name.length > 0 && textOf(name), library.slice(0, 40)].filter(Boolean).join(" · ");
+  [textOf(name), library].filter(Boolean).join(" · ");
 
 const columns: Column<ClientInfo>[] = [
   { title: "ID", cell: ({ id }) => String(id) },
@@ -30,11 +31,13 @@ const columns: Column<ClientInfo>[] = [
     cell: (client) => (
       <div class="two-lines">
         <span class="mono whole">{client.address}</span>
-        <small class="muted">{labelOf(client)}</small>
+        <small class="muted">
+          <Clipped text={labelOf(client)} max={80} />
+        </small>
       </div>
     ),
   },
-  { title: "User", cell: ({ user }) => <bdi>{textOf(user)}</bdi> },
+  { title: "User", cell: ({ user }) => <Clipped text={textOf(user)} max={40} /> },
   {
     title: "Last command",
     cell: ({ lastCommand, flags, relayed, database }) => (
@@ -58,7 +61,7 @@ export function Clients({ redis, nodeId }: { redis: Redis; nodeId: string }) {
   const poll = usePoll((options) => dataService.listClients({ nodeId }, options), [], 5000);
   const [filter, setFilter] = useState("");
   const [ending, setEnding] = useState<ClientInfo | null>(null);
-  const mayEnd = useSession().may("operator") || redis.permits("CLIENT KILL");
+  const lacks = useSession().may("operator") ? undefined : redis.lacks("CLIENT KILL");
   const { clients = [], total = 0 } = poll.data ?? {};
   const fits = (client: ClientInfo) =>
     [client.address, labelOf(client), textOf(client.user), client.lastCommand].some((text) =>
@@ -69,7 +72,7 @@ export function Clients({ redis, nodeId }: { redis: Redis; nodeId: string }) {
     <Button
       small
       label={`Disconnect client ${client.id}`}
-      disabled={!mayEnd}
+      lacks={lacks}
       onClick={() => setEnding(client)}
     >
       Disconnect
@@ -77,11 +80,11 @@ export function Clients({ redis, nodeId }: { redis: Redis; nodeId: string }) {
   );
   const end = async ({ id, address }: ClientInfo) => {
     const { ended } = await dataService.endClient({ nodeId, id, address });
-    poll.reload();
     if (ended) return `Client ${id} was disconnected.`;
     return { tone: "info", text: `Client ${id} had already disconnected.` } as const;
   };
   const part = rows.length < total ? `${count(rows.length)} of ` : "";
+  const unlisted = ` The filter covers only the ${count(clients.length)} that were active last.`;
   const search = (
     <div class="toolbar">
       <Field type="search" label="Filter" placeholder="Filter" value={filter} onValue={setFilter} />
@@ -90,7 +93,10 @@ export function Clients({ redis, nodeId }: { redis: Redis; nodeId: string }) {
   return (
     <Card
       title="Clients"
-      note={poll.data && `${part}${plural(total, "connection")}.`}
+      note={
+        poll.data &&
+        `${part}${plural(total, "connection")}.${clients.length < total ? unlisted : ""}`
+      }
       actions={search}
     >
       <Loaded poll={poll}>
@@ -100,7 +106,9 @@ export function Clients({ redis, nodeId }: { redis: Redis; nodeId: string }) {
             rowKey={({ id }) => String(id)}
             rows={rows}
             columns={[...columns, { title: "Actions", kind: "actions", cell: button }]}
-            empty={total === 0 ? "No clients are connected." : "No client matches the filter."}
+            empty={
+              total === 0 ? "No clients are connected." : "No listed client matches the filter."
+            }
           />
         )}
       </Loaded>

@@ -6,14 +6,15 @@ import { useEffect, useState } from "preact/hooks";
 import type { WatchResponse } from "../../../src/proto/strongroom/admin/v1/data_pb.ts";
 import { type Problem, problemOf } from "../../api/problem.ts";
 import { useSession } from "../../api/session.ts";
-import { Button, Field } from "../../ui/controls.tsx";
+import { Clipped } from "../../ui/clipped.tsx";
+import { Button, Field, Select } from "../../ui/controls.tsx";
 import { count, plural } from "../../ui/format.ts";
 import { Banner, Card } from "../../ui/layout.tsx";
 import { UserLogin } from "../../ui/login.tsx";
 import { ProblemBanner } from "../../ui/states.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
-import { type Bytes, fromArray, shortened, toArray, unescaped } from "../data/bytes.ts";
-import { dataService } from "../data/redis.ts";
+import { type Bytes, escaped, fromArray, shortened, toArray, unescaped } from "../data/bytes.ts";
+import { dataService, type Redis } from "../data/redis.ts";
 
 const pollMs = 500;
 const shownMax = 200;
@@ -53,20 +54,20 @@ function extended(feed: Feed, { events, skipped }: WatchResponse, isMonitor: boo
   return { rows: [...rows.reverse(), ...feed.rows].slice(0, shownMax), total, problem: null };
 }
 
-/** @param channel - A channel or a pattern. Null watches the commands instead. */
-function useFeed(nodeId: string, channel: Bytes | null) {
+type Subject = { monitor: true } | { monitor: false; channel: Uint8Array; literal: boolean };
+
+function useFeed(nodeId: string, subject: Subject) {
   const [feed, setFeed] = useState(emptyFeed);
   const [isOn, setOn] = useState(false);
   useEffect(() => {
     if (!isOn) return undefined;
     const stop = new AbortController();
     const { signal } = stop;
-    const subject = channel === null ? { monitor: true } : { channel: toArray(channel) };
     const follow = async () => {
       const { watchId } = await dataService.watch({ nodeId, ...subject });
       while (!signal.aborted) {
         const next = await dataService.watch({ nodeId, watchId });
-        setFeed((last) => extended(last, next, channel === null));
+        setFeed((last) => extended(last, next, subject.monitor));
         if (next.ended) return ended;
         await new Promise((resolve) => setTimeout(resolve, pollMs));
       }
@@ -93,7 +94,11 @@ function FeedTable(props: { feed: Feed; isOn: boolean; titles: readonly [string,
     { title: "Time (UTC)", cell: ({ timeMs }) => <span class="whole">{clock(timeMs)}</span> },
     {
       title: titles[0],
-      cell: ({ source }) => <bdi class="mono whole">{shortened(source, 60)}</bdi>,
+      cell: ({ source }) => (
+        <span class="mono">
+          <Clipped text={escaped(source)} max={60} />
+        </span>
+      ),
     },
     { title: titles[1], cell: ({ text }) => <bdi class="datum mono">{text}</bdi> },
   ];
@@ -115,11 +120,15 @@ function FeedTable(props: { feed: Feed; isOn: boolean; titles: readonly [string,
   );
 }
 
-export function Monitor({ nodeId }: { nodeId: string }) {
-  const { feed, isOn, setOn } = useFeed(nodeId, null);
+export function Monitor({ redis, nodeId }: { redis: Redis; nodeId: string }) {
+  const { feed, isOn, setOn } = useFeed(nodeId, { monitor: true });
   if (useSession().user === "") return <UserLogin />;
   const toggle = (
-    <Button kind="primary" onClick={() => setOn(!isOn)}>
+    <Button
+      kind="primary"
+      lacks={isOn ? undefined : redis.lacks("MONITOR")}
+      onClick={() => setOn(!isOn)}
+    >
       {isOn ? "Stop" : "Start"}
     </Button>
   );
@@ -131,9 +140,18 @@ export function Monitor({ nodeId }: { nodeId: string }) {
   );
 }
 
-export function PubSub({ nodeId }: { nodeId: string }) {
-  const [channel, setChannel] = useState("*");
-  const { feed, isOn, setOn } = useFeed(nodeId, unescaped(channel));
+const meanings = [
+  [true, "Exact name"],
+  [false, "Pattern"],
+] as const;
+
+export function PubSub({ redis, nodeId }: { redis: Redis; nodeId: string }) {
+  const [text, setText] = useState("");
+  const [isExact, setExact] = useState(true);
+  const literal = isExact && text !== "";
+  const channel = toArray(unescaped(text || "*"));
+  const { feed, isOn, setOn } = useFeed(nodeId, { monitor: false, channel, literal });
+  const command = literal || !/[*?[]/.test(text || "*") ? "SUBSCRIBE" : "PSUBSCRIBE";
   if (useSession().user === "") return <UserLogin />;
   const toggle = (event: Event) => {
     event.preventDefault();
@@ -143,13 +161,14 @@ export function PubSub({ nodeId }: { nodeId: string }) {
     <form class="toolbar" onSubmit={toggle}>
       <Field
         mono
-        required
         readOnly={isOn}
         label="Channel or pattern"
-        value={channel}
-        onValue={setChannel}
+        placeholder="All channels"
+        value={text}
+        onValue={setText}
       />
-      <Button submit kind="primary">
+      {!isOn && <Select label="Match" value={isExact} onValue={setExact} options={meanings} />}
+      <Button submit kind="primary" lacks={isOn ? undefined : redis.lacks(command)}>
         {isOn ? "Stop" : "Subscribe"}
       </Button>
     </form>
