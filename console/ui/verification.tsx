@@ -4,7 +4,8 @@
  * @module
  */
 import { useEffect, useRef, useState } from "preact/hooks";
-import { type Problem, problemOf } from "../api/problem.ts";
+import { announceChange } from "../api/changes.ts";
+import { type Problem, problemOf, sentence } from "../api/problem.ts";
 import { Button } from "./controls.tsx";
 import { percent, plural } from "./format.ts";
 import { Banner, Card, Progress, Prose } from "./layout.tsx";
@@ -17,28 +18,46 @@ export interface Step {
   readonly checked: string | null;
   readonly failures: number;
   readonly findings: readonly { readonly code: string; readonly place: string }[];
+  /** What the check has left out. */
+  readonly warnings?: readonly string[];
 }
 
 type Check = (signal: AbortSignal) => AsyncIterable<Step>;
 
-function Outcome({ step: { checked, failures, findings } }: { step: Step }) {
+const openMax = 10;
+
+function Outcome({ step: { checked, failures, findings, warnings = [] } }: { step: Step }) {
+  const omissions = warnings.map((text) => <p key={text}>{sentence(text)}</p>);
   if (failures === 0)
-    return (
+    return warnings.length === 0 ? (
       <Banner tone="good" title="No corruption was found.">
         {checked}
       </Banner>
+    ) : (
+      <Banner tone="warn" title="The check found no fault, but it did not cover everything.">
+        {omissions}
+        {checked}
+      </Banner>
     );
+  const lines = findings.map(({ code, place }, n) => (
+    <p key={n}>
+      <code>
+        {code} {place}
+      </code>
+    </p>
+  ));
   return (
     <Banner tone="bad" title={`The check found ${plural(failures, "fault")}.`}>
       <Prose text="Do not delete anything. docs/errors.md explains what to do for each code." />
-      {findings.slice(0, 10).map(({ code, place }) => (
-        <p key={place}>
-          <code>
-            {code} {place}
-          </code>
-        </p>
-      ))}
-      {failures > Math.min(findings.length, 10) && <p>Only the first faults are listed.</p>}
+      {lines.slice(0, openMax)}
+      {lines.length > openMax && (
+        <details>
+          <summary>{plural(lines.length - openMax, "more fault")}</summary>
+          {lines.slice(openMax)}
+        </details>
+      )}
+      {failures > lines.length && <p>Only the first {lines.length} faults are listed.</p>}
+      {omissions}
     </Banner>
   );
 }
@@ -65,6 +84,8 @@ export function Verification(props: {
         isComplete = next.checked !== null;
       }
       if (!isComplete) throw new Error("The check ended before it was complete. Run it again");
+      // The findings affect the alarms, and the times that can be restored.
+      announceChange();
     } catch (error) {
       setStep(null);
       if (!signal.aborted) setProblem(problemOf(error));

@@ -2,7 +2,6 @@
  * The continuous backup: its lag, its timelines and its verification.
  * @module
  */
-import { useEffect, useRef } from "preact/hooks";
 import { toPlain } from "../../../src/servers/admin/convert.ts";
 import { admin } from "../../api/client.ts";
 import { alarmsIn, type Group, type Health, isCluster, useHealth } from "../../api/health.ts";
@@ -13,7 +12,9 @@ import { ago, bytes, duration, plural, time } from "../../ui/format.ts";
 import { Banner, Page, Stat } from "../../ui/layout.tsx";
 import { Empty, Loaded } from "../../ui/states.tsx";
 import { type Step, Verification } from "../../ui/verification.tsx";
-import { Restore, type Timeline } from "./restore.tsx";
+import { useReload } from "../data/parts.tsx";
+import { Restore } from "./restore.tsx";
+import type { Timeline } from "./times.ts";
 
 type Status = NonNullable<Group["backup"]>;
 
@@ -96,11 +97,7 @@ function Configured({ health, statuses }: { health: Health; statuses: readonly S
     [],
     null,
   );
-  const listed = useRef(shape.join());
-  useEffect(() => {
-    if (listed.current !== shape.join()) poll.reload();
-    listed.current = shape.join();
-  });
+  useReload(poll, shape.join());
   const silent = health.groups.filter(({ answers }) => !answers);
   return (
     <>

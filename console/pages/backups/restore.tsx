@@ -3,39 +3,22 @@
  * @module
  */
 import { useState } from "preact/hooks";
-import type { ListBackupResponse } from "../../../src/proto/strongroom/admin/v1/admin_pb.ts";
-import type { Plain } from "../../../src/servers/admin/convert.ts";
 import { Button, Copyable, Field } from "../../ui/controls.tsx";
 import { bytes, duration, parseTime, plural, time } from "../../ui/format.ts";
 import { Badge, Banner, Card } from "../../ui/layout.tsx";
-
-type Listed = Plain<ListBackupResponse>;
-export type Timeline = Listed["timelines"][number] & { readonly isWritten: boolean };
-type Backup = Omit<Listed, "timelines"> & { readonly timelines: readonly Timeline[] };
+import { type Backup, brokenPeriods, restorableEnds, type Timeline, timelinesAt } from "./times.ts";
 
 const gapsShownMax = 3;
 
 const quoted = (word: string): string =>
   /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 
-/**
- * For each group, the timeline that covers the given time, or null if any group has none.
- * @param ms - Null selects the newest state.
- */
-function timelinesAt({ timelines }: Backup, groups: readonly number[], ms: number | null) {
-  const chosen: Timeline[] = [];
-  for (const group of groups) {
-    const own = timelines.filter((one) => one.group === group && one.periods.length > 0);
-    const [found] = own
-      .filter(
-        ({ periods }) => ms === null || periods.some((one) => one.fromMs <= ms && ms <= one.toMs),
-      )
-      .toSorted((one, other) => +other.isWritten - +one.isWritten);
-    if (found === undefined) return null;
-    chosen.push(found);
-  }
-  return chosen;
-}
+/** Unlike `time`, it keeps the milliseconds, on which the end of a period depends. */
+const exact = (ms: number): string =>
+  new Date(ms)
+    .toISOString()
+    .replace("T", " ")
+    .replace(/(\.000)?Z$/, "");
 
 function commandOf(
   backup: Backup,
@@ -82,7 +65,7 @@ function Track({
         {periods.map(({ fromMs, toMs }) => (
           <span key={`period ${fromMs}`} class="period" style={place(fromMs, toMs)} />
         ))}
-        {gaps.map(({ fromMs, toMs }) => (
+        {[...gaps, ...brokenPeriods(timeline)].map(({ fromMs, toMs }) => (
           <span key={`gap ${fromMs}`} class="gap" style={place(fromMs, toMs)} />
         ))}
         {baseMs.map((ms, n) => (
@@ -95,7 +78,10 @@ function Track({
           class="muted"
         >{`Gap of ${duration(toMs - fromMs)}, from ${time(fromMs)}. `}</small>
       ))}
-      {problem !== "" && <Banner tone="bad" title={problem} />}
+      {gaps.length > gapsShownMax && (
+        <small class="muted">{`The track also shows ${plural(gaps.length - gapsShownMax, "earlier gap")}. `}</small>
+      )}
+      {problem !== "" && <Banner quotes tone="bad" title={problem} />}
     </div>
   );
 }
@@ -111,7 +97,7 @@ function Tracks({
 }) {
   const spans = backup.timelines.flatMap(({ periods, gaps }) => [...periods, ...gaps]);
   const first = Math.floor(Math.min(Date.now(), ...spans.map((one) => one.fromMs)) / 1000) * 1000;
-  const last = Math.max(first + 1000, ...spans.map((one) => one.toMs));
+  const last = Math.ceil(Math.max(first + 1000, ...spans.map((one) => one.toMs)) / 1000) * 1000;
   const percent = (length: number) => `${(100 * length) / (last - first)}%`;
   const place = (from: number, to?: number) => ({
     left: percent(from - first),
@@ -139,11 +125,41 @@ function Tracks({
       <div class="row between muted">
         <small>{time(first)}</small>
         <small class="marks" aria-hidden="true">
-          <i class="period" /> restorable <i class="gap" /> gap <i class="base" /> base
+          <i class="period" /> restorable <i class="gap" /> gap or damage <i class="base" /> base
         </small>
         <small>{time(last)}</small>
       </div>
     </div>
+  );
+}
+
+function Unavailable(props: {
+  reason: "uncovered" | "damaged";
+  ms: number | null;
+  ends: readonly number[];
+  pick(ms: number): void;
+}) {
+  const { reason, ms, ends, pick } = props;
+  const distance = (end: number) => (ms === null ? -end : Math.abs(end - ms));
+  const nearest = ends.toSorted((one, other) => distance(one) - distance(other)).at(0);
+  const subject = ms === null ? "the newest state" : "this time";
+  const isDamaged = reason === "damaged";
+  const title = isDamaged
+    ? `The backup of ${subject} is damaged, so it cannot be restored.`
+    : `The backup does not cover ${subject}.`;
+  return (
+    <Banner
+      tone={isDamaged ? "bad" : "warn"}
+      title={title}
+      actions={
+        nearest !== undefined && <Button onClick={() => pick(nearest)}>Use the nearest</Button>
+      }
+    >
+      {nearest === undefined
+        ? "No time can be restored until each group has an intact base backup."
+        : `The nearest available time is ${exact(nearest)} UTC.`}
+      {isDamaged && " If you have repaired the backup, verify it in full again."}
+    </Banner>
   );
 }
 
@@ -153,20 +169,11 @@ export function Restore(props: { backup: Backup; groups: readonly number[]; inCl
   const typed = parseTime(text);
   const isInvalid = text !== "" && Number.isNaN(typed);
   const ms = Number.isNaN(typed) ? null : typed;
-  const pick = (at: number) =>
-    setText(
-      new Date(at)
-        .toISOString()
-        .slice(0, at % 1000 === 0 ? 19 : 23)
-        .replace("T", " "),
-    );
+  const pick = (at: number) => setText(exact(at));
   const chosen = timelinesAt(backup, groups, ms);
-  const ends = backup.timelines.flatMap(({ periods }) =>
-    periods.flatMap((one) => [one.fromMs, one.toMs]),
-  );
-  const [nearest] = ends
-    .filter((end) => ms !== null && timelinesAt(backup, groups, end) !== null)
-    .toSorted((one, other) => Math.abs(one - typed) - Math.abs(other - typed));
+  const ends = restorableEnds(backup, groups);
+  // The slider moves in whole seconds, so its ends lie just outside the backup.
+  const slide = (at: number) => pick(Math.min(Math.max(at, ends[0] ?? at), ends.at(-1) ?? at));
   return (
     <Card
       title="Restore"
@@ -175,7 +182,7 @@ export function Restore(props: { backup: Backup; groups: readonly number[]; inCl
         "database unchanged."
       }
     >
-      <Tracks backup={backup} ms={ms} pick={pick} />
+      <Tracks backup={backup} ms={ms} pick={slide} />
       <div class="row moment">
         <Field
           label="Time in UTC"
@@ -192,18 +199,8 @@ export function Restore(props: { backup: Backup; groups: readonly number[]; inCl
       </div>
       {isInvalid ? (
         <Banner tone="info" title="Enter the time as `YYYY-MM-DD HH:MM:SS`." />
-      ) : chosen === null ? (
-        <Banner
-          tone="warn"
-          title={
-            ms === null ? "A group has no base backup yet." : "The backup does not cover this time."
-          }
-          actions={
-            nearest !== undefined && <Button onClick={() => pick(nearest)}>Use the nearest</Button>
-          }
-        >
-          {nearest !== undefined && `The nearest available time is ${time(nearest)}.`}
-        </Banner>
+      ) : typeof chosen === "string" ? (
+        <Unavailable reason={chosen} ms={ms} ends={ends} pick={pick} />
       ) : (
         <Copyable label="the restore command" text={commandOf(backup, chosen, ms, inCluster)} />
       )}

@@ -28,7 +28,7 @@ export function DataInfoPage(props: {
 }
 
 /** Reloads when `version` changes, and keeps showing the old data in the meantime. */
-export function useReload(poll: { reload(): void }, version: number): void {
+export function useReload(poll: { reload(): void }, version: number | string): void {
   const loaded = useRef(version);
   useEffect(() => {
     if (loaded.current !== version) poll.reload();
