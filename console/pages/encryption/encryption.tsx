@@ -41,10 +41,9 @@ const kekColumns: readonly Column<Kek>[] = [
   { title: "Checked", kind: "number", cell: ({ checkedMs }) => ago(checkedMs) },
 ];
 
-function Keks({ ring: { keyring, group, done } }: { ring: Ring }) {
+function Keks({ ring: { keyring, group } }: { ring: Ring }) {
   const probe = async () => {
     const { keks } = await admin.probeKeks({}, inGroup(group));
-    done();
     if (keks.some(({ healthy }) => !healthy)) throw new Error("a KEK has failed its check");
     return "Every KEK can unwrap its data keys.";
   };
@@ -110,10 +109,6 @@ export function Encryption() {
       [one.members.some(({ self }) => self) ? null : one.group, `Group ${one.group}`] as const,
   );
   const groupName = groups.length > 1 ? groups.find(([id]) => id === group)?.[1] : undefined;
-  const done = () => {
-    poll.reload();
-    health.reload();
-  };
   return (
     <Page
       title="Encryption"
@@ -132,8 +127,8 @@ export function Encryption() {
                 alarms={health.data === undefined ? [] : alarmsIn(health.data, "encryption")}
               />
               <Totals keyring={keyring} />
-              <Keks ring={{ keyring, group, done }} />
-              <Keys ring={{ keyring, group, done }} />
+              <Keks ring={{ keyring, group }} />
+              <Keys key={group} ring={{ keyring, group }} />
               {group === null && (
                 <Verification
                   title="Stored data"
@@ -141,7 +136,11 @@ export function Encryption() {
                   checks={{ Verify: verify }}
                 />
               )}
-              <Erasures group={group} groupName={groupName} />
+              <Erasures
+                group={group}
+                groupName={groupName}
+                groups={health.data?.groups.map((one) => one.group) ?? []}
+              />
             </>
           )
         }

@@ -11,13 +11,13 @@ import { erasedInEtcd } from "../../../src/servers/admin/doctor/risks.ts";
 import { admin, inGroup } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
 import { sentence } from "../../api/problem.ts";
-import { Button, download, Field, Select } from "../../ui/controls.tsx";
-import { attempt, ChangeDialog, Opener } from "../../ui/dialog.tsx";
+import { Button, download } from "../../ui/controls.tsx";
+import { attempt, Opener } from "../../ui/dialog.tsx";
 import { count, time } from "../../ui/format.ts";
 import { Badge, Banner, Card, Prose } from "../../ui/layout.tsx";
 import { Loaded } from "../../ui/states.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
-import { toArray, unescaped } from "../data/bytes.ts";
+import { StartErasure } from "./start-erasure.tsx";
 
 const shownMax = 20;
 
@@ -59,61 +59,6 @@ const columns: readonly Column<Erasure>[] = [
   },
 ];
 
-const speeds = [
-  ["scheduled", "With the next cycle"],
-  ["urgent", "As soon as possible"],
-  ["now", "As soon as possible, and delete all older backups"],
-] as const;
-
-function StartErasure({ onDone, onClose }: { onDone: () => void; onClose: () => void }) {
-  const [text, setText] = useState("");
-  const [speed, setSpeed] = useState<(typeof speeds)[number][0]>("urgent");
-  const prefixes = text.split("\n").filter((line) => line.trim() !== "");
-  const open = prefixes.find((prefix) => /[\p{L}\p{N}]$/u.test(prefix));
-  const odd = prefixes.find((prefix) => /^\s|[\s*]$/.test(prefix));
-  const run = async (requestId: string) => {
-    const request = { requestId, urgent: speed === "urgent", now: speed === "now" };
-    await admin.erase({ ...request, prefixes: prefixes.map((one) => toArray(unescaped(one))) });
-    onDone();
-    return {
-      tone: "info",
-      text: "The erasure has started. The table shows its progress.",
-    } as const;
-  };
-  return (
-    <ChangeDialog title="Erase keys" verb="Erase" typed="erase" run={run} onClose={onClose}>
-      <p>
-        All keys with these prefixes are deleted in every database and group, and are then removed
-        from the nodes and the backup. This cannot be undone, not even by a restore. In a cluster,
-        etcd’s files keep the data until you replace and destroy the KEKs.
-      </p>
-      <Field
-        mono
-        rows={4}
-        label="Prefixes"
-        placeholder="tenant:42:"
-        hint="One per line. Without a prefix, only data that is already deleted is erased."
-        value={text}
-        onValue={setText}
-      />
-      {open !== undefined && (
-        <Banner tone="warn" title={`“${open}” also matches longer names, such as “${open}0”.`}>
-          End a prefix with your separator, such as a colon.
-        </Banner>
-      )}
-      {odd !== undefined && (
-        <Banner tone="warn" title={`Spaces and asterisks in “${odd}” are part of the prefix.`}>
-          A prefix is not a pattern, so this one may match nothing.
-        </Banner>
-      )}
-      <Select label="Remove from the files" value={speed} onValue={setSpeed} options={speeds} />
-      {speed === "now" && (
-        <Banner tone="warn" title="No earlier time can be restored afterwards, for any key." />
-      )}
-    </ChangeDialog>
-  );
-}
-
 function ErasureTable({ erasures }: { erasures: readonly Erasure[] }) {
   const newest = erasures.toSorted((one, other) => Number(other.requestedMs - one.requestedMs));
   return (
@@ -148,9 +93,16 @@ function Remains({ status: { keksToReplace, unchecked } }: { status: GetErasures
   );
 }
 
-/** @param props.groupName - Such as "Group 1". Absent if the database has only one group. */
-export function Erasures(props: { group: number | null; groupName: string | undefined }) {
-  const { group, groupName } = props;
+/**
+ * @param props.groupName - Such as "Group 1". Absent if the database has only one group.
+ * @param props.groups - The numbers of all groups, or none while they are unknown.
+ */
+export function Erasures(props: {
+  group: number | null;
+  groupName: string | undefined;
+  groups: readonly number[];
+}) {
+  const { group, groupName, groups } = props;
   const [isActive, setActive] = useState(false);
   const poll = usePoll(
     (options) => admin.getErasures({}, inGroup(group, options)),
@@ -179,7 +131,8 @@ export function Erasures(props: { group: number | null; groupName: string | unde
           <Opener
             needs="operator"
             icon="trash"
-            dialog={(close) => <StartErasure onDone={poll.reload} onClose={close} />}
+            disabled={groups.length === 0}
+            dialog={(close) => <StartErasure groups={groups} onClose={close} />}
           >
             Erase keys
           </Opener>

@@ -4,20 +4,18 @@
  */
 import { useState } from "preact/hooks";
 import type { Key, Keyring, Rewrite } from "../../../src/proto/strongroom/admin/v1/admin_pb.ts";
-import { toPlain } from "../../../src/servers/admin/convert.ts";
 import { admin, inGroup } from "../../api/client.ts";
-import { Button, download, Select, Tabs } from "../../ui/controls.tsx";
-import { attempt, ChangeDialog, Opener, type Outcome } from "../../ui/dialog.tsx";
+import { Button, Select, Tabs } from "../../ui/controls.tsx";
+import { attempt, ChangeDialog, Opener } from "../../ui/dialog.tsx";
 import { bytes, duration, plural, time } from "../../ui/format.ts";
 import { Badge, Card, Progress, type Tone } from "../../ui/layout.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
+import { outcomeOf, ProofResult, type SavedProof, saveProof } from "./proof.tsx";
 
 export interface Ring {
   readonly keyring: Keyring;
   /** Null means this node's group. */
   readonly group: number | null;
-  /** Call after a change. */
-  readonly done: () => void;
 }
 
 interface KeyDialog {
@@ -26,6 +24,8 @@ interface KeyDialog {
   close(): void;
 }
 
+type Prove = (keyId: number) => Promise<void>;
+
 const speeds = [4, 16, 64, 0].map((mib) => [mib, mib === 0 ? "No limit" : `${mib} MiB/s`] as const);
 const tones: Record<string, Tone> = { active: "good", retired: "neutral", clear: "bad" };
 const isOpen = ({ state }: Rewrite): boolean => state === "running" || state === "paused";
@@ -33,11 +33,12 @@ const nameOf = (keyId: number): string => (keyId === 0 ? "the plaintext" : `key 
 
 function Rotate({ ring, subject: { id, purpose }, close }: KeyDialog) {
   const run = async (requestId: string) => {
-    const { keyId } = await admin.rotateKey(
+    const { keyId, applied } = await admin.rotateKey(
       { requestId, purpose, ifActive: id },
       inGroup(ring.group),
     );
-    ring.done();
+    if (!applied?.changed)
+      throw new Error(`Nothing was changed, because key ${keyId} has replaced key ${id} meanwhile`);
     return `The active ${purpose} key is ${keyId}.`;
   };
   return (
@@ -54,8 +55,8 @@ function StartRewrite({ ring, subject, close }: KeyDialog) {
   const [mib, setMib] = useState(16);
   const run = async (requestId: string) => {
     const request = { requestId, keyId: subject.id, bytesPerSecond: BigInt(mib * 2 ** 20) };
-    await admin.startRewrite(request, inGroup(ring.group));
-    ring.done();
+    const { rewrite } = await admin.startRewrite(request, inGroup(ring.group));
+    if (rewrite?.state === "done") return `Re-encryption of ${nameOf(subject.id)} is done.`;
     return `Re-encryption of ${nameOf(subject.id)} has started.`;
   };
   return (
@@ -71,9 +72,9 @@ function StartRewrite({ ring, subject, close }: KeyDialog) {
 
 function Retire({ ring, subject: { id }, close }: KeyDialog) {
   const run = async (requestId: string) => {
-    await admin.retireKey({ requestId, keyId: id }, inGroup(ring.group));
-    ring.done();
-    return `Key ${id} is retired.`;
+    const { applied } = await admin.retireKey({ requestId, keyId: id }, inGroup(ring.group));
+    if (applied?.changed) return `Key ${id} is retired.`;
+    return { tone: "info", text: `Key ${id} had already been retired.` } as const;
   };
   return (
     <ChangeDialog
@@ -91,16 +92,7 @@ function Retire({ ring, subject: { id }, close }: KeyDialog) {
   );
 }
 
-async function saveProof({ group }: Ring, keyId: number): Promise<Outcome> {
-  const { proof } = toPlain(await admin.getProof({ keyId }, inGroup(group)));
-  download(`proof-key-${keyId}.json`, `${JSON.stringify(proof, null, 2)}\n`);
-  const left = proof?.counted.filter(({ count }) => count > 0).map(({ surface }) => surface);
-  if (proof?.clean) return `The proof is clean: nothing is left of ${nameOf(keyId)}.`;
-  const found = left?.join(", ") || "an active key";
-  return { tone: "bad", text: `The proof is not clean. It was saved, and it lists: ${found}.` };
-}
-
-function Actions({ ring, subject }: Omit<KeyDialog, "close">) {
+function Actions({ ring, subject, prove }: Omit<KeyDialog, "close"> & { prove: Prove }) {
   const { id, purpose, state } = subject;
   const opens = (verb: string, View: typeof Rotate) => (
     <Opener
@@ -125,7 +117,7 @@ function Actions({ ring, subject }: Omit<KeyDialog, "close">) {
         needs="admin"
         icon="download"
         label={`Proof of key ${id}`}
-        onClick={() => attempt(() => saveProof(ring, id))}
+        onClick={() => prove(id)}
       >
         Proof
       </Button>
@@ -143,7 +135,6 @@ function RewriteProgress({ ring, rewrite }: { ring: Ring; rewrite: Rewrite }) {
     };
     const run = async (requestId: string) => {
       const answer = await call[verb]({ requestId, keyId }, inGroup(ring.group));
-      ring.done();
       return `The rewrite of ${nameOf(keyId)} is ${answer.rewrite?.state}.`;
     };
     return (
@@ -166,7 +157,7 @@ function RewriteProgress({ ring, rewrite }: { ring: Ring; rewrite: Rewrite }) {
   );
 }
 
-function columnsOf(ring: Ring): Column<Key>[] {
+function columnsOf(ring: Ring, prove: Prove): Column<Key>[] {
   const { keys, keks } = ring.keyring;
   const most = Math.max(1, ...keys.map((one) => Number(one.bytes)));
   const opening = ({ kekIds }: Key) => keks.filter(({ id }) => kekIds.includes(id)).length;
@@ -208,12 +199,24 @@ function columnsOf(ring: Ring): Column<Key>[] {
       cell: (key) =>
         key.kekIds.length === 0 ? "–" : `${opening(key)} of ${plural(keks.length, "KEK")}`,
     },
-    { title: "Actions", kind: "actions", cell: (key) => <Actions ring={ring} subject={key} /> },
+    {
+      title: "Actions",
+      kind: "actions",
+      cell: (key) => <Actions ring={ring} subject={key} prove={prove} />,
+    },
   ];
 }
 
 export function Keys({ ring }: { ring: Ring }) {
   const [retired, setRetired] = useState(false);
+  const [proof, setProof] = useState<SavedProof | null>(null);
+  const prove: Prove = (keyId) =>
+    attempt(async () => {
+      setProof(null);
+      const saved = await saveProof(ring.group, keyId);
+      setProof(saved);
+      return outcomeOf(saved);
+    });
   const { keys, rewrites } = ring.keyring;
   const order = ["storage", "log", "index", "peer"];
   const rows = keys
@@ -232,12 +235,13 @@ export function Keys({ ring }: { ring: Ring }) {
       note="To replace a key: rotate it, rewrite its data, then retire it."
       actions={<Tabs label="Keys" value={retired} onValue={setRetired} options={options} />}
     >
+      {proof !== null && <ProofResult proof={proof} onClose={() => setProof(null)} />}
       {rewrites.filter(isOpen).map((one) => (
         <RewriteProgress key={one.keyId} ring={ring} rewrite={one} />
       ))}
       <Table
         label="Data keys"
-        columns={columnsOf(ring)}
+        columns={columnsOf(ring, prove)}
         rows={rows}
         rowKey={({ id }) => id}
         empty={retired ? "No keys have been retired yet." : "The database has no keys."}
