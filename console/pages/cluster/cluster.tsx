@@ -13,7 +13,7 @@ import { Slots } from "./slots.tsx";
 import { Upgrade } from "./upgrade.tsx";
 
 function SingleNode() {
-  const { data, reload } = usePoll((options) => admin.getStatus({}, options), [], null);
+  const { data } = usePoll((options) => admin.getStatus({}, options), [], null);
   return (
     <>
       <div class="card">
@@ -25,7 +25,7 @@ function SingleNode() {
           </p>
         </Empty>
       </div>
-      {data?.node && <Upgrade nodes={[{ ...data.node, group: null }]} done={reload} />}
+      {data?.node && <Upgrade nodes={[{ ...data.node, group: null }]} />}
     </>
   );
 }
@@ -43,12 +43,9 @@ export function Cluster() {
             <Alarms alarms={alarmsIn(health, "service")} />
             {isCluster(health) ? (
               <>
-                <Picture health={health} done={poll.reload} />
+                <Picture health={health} />
                 <Slots health={health} />
-                <Upgrade
-                  nodes={health.groups.flatMap(({ members }) => members)}
-                  done={poll.reload}
-                />
+                <Upgrade nodes={health.groups.flatMap(({ members }) => members)} />
               </>
             ) : (
               <SingleNode />

@@ -19,11 +19,10 @@ function roleOf({ state, leads, alive, problem }: Member): [Tone, string] {
   return [problem === "" ? (leads ? "info" : "good") : "warn", leads ? "leader" : "follower"];
 }
 
-function Failover({ member, close, done }: { member: Member; close(): void; done(): void }) {
+function Failover({ member, close }: { member: Member; close(): void }) {
   const { nodeId, group, clientAddress } = member;
   const run = async (requestId: string) => {
     const { leader } = await admin.failover({ nodeId, requestId }, inGroup(group));
-    done();
     return `Node ${leader} is now the leader of group ${group}.`;
   };
   return (
@@ -41,7 +40,7 @@ function Failover({ member, close, done }: { member: Member; close(): void; done
   );
 }
 
-function Node({ member, group, done }: { member: Member; group: Group; done(): void }) {
+function Node({ member, group }: { member: Member; group: Group }) {
   const { nodeId, clientAddress, state, self, leads, appliedIndex } = member;
   const [tone, role] = roleOf(member);
   const serving = group.members.filter((one) => one.state === "serving");
@@ -70,7 +69,7 @@ function Node({ member, group, done }: { member: Member; group: Group; done(): v
           small
           needs="admin"
           label={`Make leader: ${clientAddress}`}
-          dialog={(close) => <Failover member={member} close={close} done={done} />}
+          dialog={(close) => <Failover member={member} close={close} />}
         >
           Make leader
         </Opener>
@@ -109,16 +108,15 @@ function JoinToken({ group, close }: { group: number; close(): void }) {
   );
 }
 
-function GroupBox({ group, done }: { group: Group; done(): void }) {
+/** @param props.hasSecretToken - Only an operator may see the token of a cluster of machines. */
+function GroupBox({ group, hasSecretToken }: { group: Group; hasSecretToken: boolean }) {
   const members = group.members.toSorted((one, other) =>
     one.clientAddress.localeCompare(other.clientAddress),
   );
   const list = (leads: boolean) =>
     members
       .filter((one) => one.leads === leads)
-      .map((one) => (
-        <Node key={one.nodeId + one.incarnation} member={one} group={group} done={done} />
-      ));
+      .map((one) => <Node key={one.nodeId + one.incarnation} member={one} group={group} />);
   const leaders = list(true);
   const followers = list(false);
   const slots = plural(sizeOf(members[0]?.slots ?? "none"), "slot");
@@ -134,6 +132,7 @@ function GroupBox({ group, done }: { group: Group; done(): void }) {
         <Opener
           small
           icon="plus"
+          needs={hasSecretToken ? "operator" : "status"}
           label={`Add node to group ${group.group}`}
           dialog={(close) => <JoinToken group={group.group} close={close} />}
         >
@@ -220,7 +219,7 @@ function Machines({ report }: { report: NonNullable<Report["machines"]> }) {
   );
 }
 
-export function Picture({ health, done }: { health: Health; done(): void }) {
+export function Picture({ health }: { health: Health }) {
   // The directory etcd has no group, and comes last.
   const placeOf = ({ groups }: Report): number => groups[0] ?? Number.MAX_SAFE_INTEGER;
   const etcds = health.etcds.toSorted((one, other) => placeOf(one) - placeOf(other));
@@ -228,7 +227,11 @@ export function Picture({ health, done }: { health: Health; done(): void }) {
     <div class="picture">
       <div class="grid">
         {health.groups.map((group) => (
-          <GroupBox key={group.group} group={group} done={done} />
+          <GroupBox
+            key={group.group}
+            group={group}
+            hasSecretToken={etcds.some((one) => one.machines)}
+          />
         ))}
       </div>
       {(etcds.length === 0 ? [undefined] : etcds).map((etcd) =>

@@ -86,15 +86,10 @@ function proposal(source: SlotGroup, target: SlotGroup): string {
   );
 }
 
-function MoveDialog({
-  groups,
-  close,
-  done,
-}: {
-  groups: readonly SlotGroup[];
-  close(): void;
-  done(): void;
-}) {
+function MoveDialog(props: { groups: readonly SlotGroup[]; close(): void }) {
+  const { close } = props;
+  // The proposal must not change while the user reads it. The node checks who owns the slots.
+  const [groups] = useState(props.groups);
   const bySize = groups.toSorted((one, other) => sizeOf(other.slots) - sizeOf(one.slots));
   const [source, setSource] = useState(bySize[0].group);
   const [wanted, setTarget] = useState(bySize[bySize.length - 1].group);
@@ -106,13 +101,9 @@ function MoveDialog({
   const options = (some: readonly SlotGroup[]) =>
     some.map(({ group }) => [group, `Group ${group}`] as const);
   const run = async (requestId: string) => {
-    await admin.moveSlots({
-      requestId,
-      source,
-      target: to.group,
-      slots: slots.replaceAll(" ", ""),
-    });
-    done();
+    // Only next to a separator, because "1 2" must not become slot 12.
+    const list = slots.trim().replace(/ *([,-]) */g, "$1");
+    await admin.moveSlots({ requestId, source: from.group, target: to.group, slots: list });
     return `The migration to group ${to.group} has started.`;
   };
   return (
@@ -182,10 +173,7 @@ export function Slots({ health }: { health: Health }) {
         Count again
       </Button>
       {known.length > 1 && (
-        <Opener
-          needs="admin"
-          dialog={(close) => <MoveDialog groups={known} close={close} done={poll.reload} />}
-        >
+        <Opener needs="admin" dialog={(close) => <MoveDialog groups={known} close={close} />}>
           Move slots
         </Opener>
       )}

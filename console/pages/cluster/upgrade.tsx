@@ -3,6 +3,7 @@
  * @module
  */
 import { admin, drawRequestId, inGroup } from "../../api/client.ts";
+import { problemOf } from "../../api/problem.ts";
 import { ChangeDialog, Opener } from "../../ui/dialog.tsx";
 import { Card } from "../../ui/layout.tsx";
 
@@ -15,22 +16,31 @@ interface Levels {
   readonly featureLevelMax: number;
 }
 
-export function Upgrade({ nodes, done }: { nodes: readonly Levels[]; done(): void }) {
+export function Upgrade({ nodes }: { nodes: readonly Levels[] }) {
   const level = Math.max(...nodes.map((one) => one.featureLevelMax));
   const behind = nodes.filter(({ featureLevel }) => featureLevel > 0 && featureLevel < level);
   const late = nodes.filter((one) => one.featureLevelMax < level).map(({ nodeId }) => nodeId);
   const present = Math.min(level, ...behind.map((one) => one.featureLevel));
+  const silent = nodes.filter((one) => one.featureLevelMax === 0).map(({ nodeId }) => nodeId);
   const state =
-    behind.length === 0
-      ? "This is the highest level that this version supports. Return here after all nodes are " +
-        "running a new version."
-      : late.length > 0
-        ? `Level ${level} requires the new version on these nodes: ${late.join(", ")}.`
-        : `All nodes support level ${level}.`;
+    silent.length > 0
+      ? `These nodes have not reported their levels: ${silent.join(", ")}.`
+      : behind.length === 0
+        ? "This is the highest level that this version supports. Return here after all nodes " +
+          "are running a new version."
+        : late.length > 0
+          ? `Level ${level} requires the new version on these nodes: ${late.join(", ")}.`
+          : `All nodes support level ${level}.`;
   const run = async () => {
-    for (const group of new Set(behind.map((one) => one.group)))
-      await admin.raiseFeatureLevel({ level, requestId: drawRequestId() }, inGroup(group));
-    done();
+    const groups = [...new Set(behind.map((one) => one.group))];
+    for (const [nth, group] of groups.entries())
+      await admin
+        .raiseFeatureLevel({ level, requestId: drawRequestId() }, inGroup(group))
+        .catch((error) => {
+          if (nth === 0) throw error;
+          const done = `Only these groups were upgraded: ${groups.slice(0, nth).join(", ")}.`;
+          throw new Error(`${done} ${problemOf(error).what}`);
+        });
     return `The feature level is ${level}.`;
   };
   const dialog = (close: () => void) => (
@@ -50,7 +60,7 @@ export function Upgrade({ nodes, done }: { nodes: readonly Levels[]; done(): voi
   return (
     <Card
       title="Upgrade"
-      note={`The feature level is ${present}. ${state}`}
+      note={present === 0 ? state : `The feature level is ${present}. ${state}`}
       actions={
         <Opener needs="operator" disabled={behind.length === 0 || late.length > 0} dialog={dialog}>
           Upgrade

@@ -112,7 +112,10 @@ export function Load({
         </div>
       </header>
       <div class="grid charts">
-        <Loaded poll={poll.data === undefined ? poll : { ...poll, problem: null }}>
+        {/* The page already says so if this node does not respond. */}
+        <Loaded
+          poll={poll.data === undefined || group !== null ? poll : { ...poll, problem: null }}
+        >
           {(samples) => <Charts samples={samples} spanMs={spanMs} />}
         </Loaded>
         {children}

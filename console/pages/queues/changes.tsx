@@ -16,8 +16,8 @@ export const messagesIn = ({ visible, inFlight, delayed }: Queue): bigint =>
   visible + inFlight + delayed;
 
 interface QueueChange {
+  /** The node refuses the change if another queue has taken this one's name. */
   queue: Queue;
-  onDone: () => void;
   onClose: () => void;
 }
 
@@ -83,14 +83,13 @@ export function NewQueue({ onDone, onClose }: { onDone: (name: string) => void; 
   );
 }
 
-export function Send({ queue: { name, fifo }, onDone, onClose }: QueueChange) {
+export function Send({ queue: { name, id, fifo }, onClose }: QueueChange) {
   const [body, setBody] = useState("");
   const [group, setGroup] = useState("");
   const run = async (requestId: string) => {
     if (new Blob([body]).size > bodyBytesMax)
       throw new Error("The console can send at most 60 KiB. Use an SQS client");
-    await admin.sendMessage({ requestId, queue: name, body, group });
-    onDone();
+    await admin.sendMessage({ requestId, queue: name, id, body, group });
     return "The message was sent.";
   };
   return (
@@ -101,35 +100,36 @@ export function Send({ queue: { name, fifo }, onDone, onClose }: QueueChange) {
   );
 }
 
-export function Purge({ queue, onDone, onClose }: QueueChange) {
-  const { name } = queue;
+export function Purge({ queue, onClose }: QueueChange) {
+  const { name, id } = queue;
   const run = async (requestId: string) => {
-    const { deleted } = await admin.purgeQueue({ requestId, queue: name });
-    onDone();
+    const { deleted } = await admin.purgeQueue({ requestId, queue: name, id });
     return `Deleted ${plural(deleted, "message")}.`;
   };
   return (
     <ChangeDialog title={`Purge ${name}`} verb="Purge" typed={name} run={run} onClose={onClose}>
       <p>
         The queue has {plural(messagesIn(queue), "message")}. All of them will be deleted, including
-        those in flight. This cannot be undone.
+        those in flight and those that arrive until then. This cannot be undone.
       </p>
     </ChangeDialog>
   );
 }
 
-export function Redrive({ queue: { name }, onDone, onClose }: QueueChange) {
+export function Redrive({ queue: { name, id }, onClose }: QueueChange) {
   const [destination, setDestination] = useState("");
   const [rate, setRate] = useState("");
   const run = async (requestId: string) => {
-    if (!/^\d{0,3}$/.test(rate)) throw new Error("The rate must be a whole number up to 500");
+    if (rate !== "" && !(/^\d+$/.test(rate) && +rate >= 1 && +rate <= 500))
+      throw new Error("The rate must be a whole number from 1 to 500");
     const { count } = await admin.redriveQueue({
       requestId,
       queue: name,
+      id,
       destination,
       rate: +rate,
     });
-    onDone();
+    if (count === 0n) return { tone: "info", text: "There were no messages to move." } as const;
     return `The redrive of ${plural(count, "message")} has started.`;
   };
   return (

@@ -8,25 +8,27 @@ import type {
   QueueMessage,
   QueueMoveTask,
 } from "../../../src/proto/strongroom/admin/v1/queues_pb.ts";
+import { explainFailure } from "../../../src/servers/admin/redrive-failure.ts";
 import { admin } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
 import { useSession } from "../../api/session.ts";
+import { Clipped } from "../../ui/clipped.tsx";
 import { Button } from "../../ui/controls.tsx";
 import { attempt, Dialog, Opener } from "../../ui/dialog.tsx";
 import { ago, bytes, count, duration, plural, time } from "../../ui/format.ts";
 import { Badge, Card, Facts, GuideLinks, Progress, type Tone } from "../../ui/layout.tsx";
 import { UserLogin } from "../../ui/login.tsx";
-import { Loaded } from "../../ui/states.tsx";
+import { Empty, Loaded } from "../../ui/states.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
-import { shortened, utf8 } from "../data/bytes.ts";
+import { escaped, shortened, utf8 } from "../data/bytes.ts";
 import { useReload } from "../data/parts.tsx";
 import { ValueField } from "../data/value.tsx";
-import { Purge, Redrive, Send } from "./changes.tsx";
+import { messagesIn, Purge, Redrive, Send } from "./changes.tsx";
 
 const peekedMax = 50;
 const taskTones: Record<string, Tone> = { RUNNING: "info", COMPLETED: "good", FAILED: "bad" };
 
-const safe = (text: string, bytesMax = 200) => <bdi>{shortened(utf8(text), bytesMax)}</bdi>;
+const safe = (text: string, max = 200) => <Clipped text={escaped(utf8(text))} max={max} />;
 
 function Message({ message, onClose }: { message: QueueMessage; onClose: () => void }) {
   const { id, state, sentMs, receives, group, source, attributes, bodyBytes } = message;
@@ -34,8 +36,11 @@ function Message({ message, onClose }: { message: QueueMessage; onClose: () => v
   const facts = { ID: id, State: state, Sent: time(sentMs), Receives: count(receives) };
   const rows = [
     ...Object.entries({ ...facts, "Message group": group, "Came from": source }),
-    ...attributes.map(({ name, type, value }) => [`${name} (${type})`, value]),
-  ].flatMap(([name, text]) => (text === "" ? [] : [[name, safe(text, 4096)] as const]));
+    ...attributes.map(({ name, type, value, isCut }) => [
+      `${name} (${type}${isCut ? ", only its beginning" : ""})`,
+      value,
+    ]),
+  ].flatMap(([name, text]) => (text === "" ? [] : [[name, safe(text, 1000)] as const]));
   return (
     <Dialog title="Message" onClose={onClose}>
       <Facts rows={rows} />
@@ -52,46 +57,52 @@ const messageColumns: Column<QueueMessage>[] = [
     cell: ({ state }) => <Badge tone={state === "in flight" ? "info" : "neutral"}>{state}</Badge>,
   },
   { title: "Receives", kind: "number", cell: ({ receives }) => count(receives) },
-  { title: "Body", cell: ({ body }) => <span class="datum mono">{safe(body.slice(0, 300))}</span> },
   {
-    title: "Actions",
-    kind: "actions",
-    cell: (message) => (
-      <Opener
-        small
-        label={`Open message ${message.id}`}
-        dialog={(close) => <Message message={message} onClose={close} />}
-      >
-        Open
-      </Opener>
+    title: "Body",
+    cell: ({ body }) => (
+      <span class="datum mono">
+        <bdi>{shortened(utf8(body.slice(0, 300)))}</bdi>
+      </span>
     ),
   },
 ];
 
-function Messages({ queue, version }: { queue: string; version: number }) {
-  const poll = usePoll(
-    (options) => admin.peekMessages({ queue, count: peekedMax }, options),
-    [],
-    null,
+function Messages({ queue }: { queue: Queue }) {
+  const { name, visible, inFlight, delayed, tasks } = queue;
+  // Messages can also come and go while the counts stay the same.
+  const load = (options: object) => admin.peekMessages({ queue: name, count: peekedMax }, options);
+  const poll = usePoll(load, [], 30_000);
+  useReload(poll, [visible, inFlight, delayed, tasks[0]?.moved].join());
+  // An open message stays open when it leaves the queue.
+  const [opened, open] = useState<QueueMessage | null>(null);
+  const cell = (message: QueueMessage) => (
+    <Button small label={`Open message ${message.id}`} onClick={() => open(message)}>
+      Open
+    </Button>
   );
-  useReload(poll, version);
+  const shown = poll.data?.messages.length ?? Infinity;
+  const part =
+    shown < messagesIn(queue)
+      ? `The oldest ${count(shown)} of ${plural(messagesIn(queue), "message")}.`
+      : "Oldest first.";
   return (
     <Card
       title="Messages"
-      note={`Up to ${peekedMax}, oldest first. Viewing does not remove them from the queue.`}
+      note={`${part} Viewing does not remove them from the queue.`}
       actions={<Button small icon="refresh" label="Refresh messages" onClick={poll.reload} />}
     >
       <Loaded poll={poll}>
         {({ messages }) => (
           <Table
             label="Messages"
-            columns={messageColumns}
+            columns={[...messageColumns, { title: "Actions", kind: "actions", cell }]}
             rows={messages}
             rowKey={({ id }) => id}
             empty="The queue is empty."
           />
         )}
       </Loaded>
+      {opened !== null && <Message message={opened} onClose={() => open(null)} />}
     </Card>
   );
 }
@@ -106,7 +117,7 @@ const taskColumns: Column<QueueMoveTask>[] = [
     cell: ({ status, failure }) => (
       <>
         <Badge tone={taskTones[status] ?? "neutral"}>{status.toLowerCase()}</Badge>{" "}
-        <GuideLinks text={failure} />
+        <GuideLinks text={explainFailure(failure)} />
       </>
     ),
   },
@@ -118,7 +129,8 @@ const taskColumns: Column<QueueMoveTask>[] = [
   },
 ];
 
-function factsOf({ id, attributes, deadLetterQueue, maxReceiveCount, sources, tags }: Queue) {
+function factsOf(queue: Queue) {
+  const { id, attributes, deadLetterQueue, maxReceiveCount, sources, hasMoreSources, tags } = queue;
   const seconds = (name: string) => +attributes[name] > 0 && duration(+attributes[name] * 1000);
   const after = plural(maxReceiveCount, "receive");
   return Object.entries({
@@ -126,7 +138,7 @@ function factsOf({ id, attributes, deadLetterQueue, maxReceiveCount, sources, ta
     Retention: seconds("MessageRetentionPeriod"),
     Delay: seconds("DelaySeconds"),
     "Dead letters go to": deadLetterQueue && `${deadLetterQueue}, after ${after}`,
-    "Dead letters come from": sources.join(", "),
+    "Dead letters come from": sources.join(", ") + (hasMoreSources ? ", and others" : ""),
     "ID in the audit log": id,
     Tags: Object.entries(tags)
       .map(([name, value]) => `${name}: ${value}`)
@@ -134,39 +146,55 @@ function factsOf({ id, attributes, deadLetterQueue, maxReceiveCount, sources, ta
   }).flatMap(([name, text]) => (text ? [[name, safe(text, 1000)] as const] : []));
 }
 
-export function QueueView({ queue, onDone: reload }: { queue: Queue; onDone: () => void }) {
-  const { name, tasks, sources } = queue;
-  const [version, setVersion] = useState(0);
+/** The ACL commands that each operation in `Queue.permitted` requires. */
+const requirements = {
+  peek: "sqs|receivemessage",
+  send: "sqs|sendmessage",
+  purge: "sqs|purgequeue",
+  redrive: "sqs|startmessagemovetask, sqs|receivemessage and sqs|deletemessage",
+  cancel: "sqs|cancelmessagemovetask",
+};
+
+export function QueueView({ queue }: { queue: Queue }) {
+  const { name, id, tasks, sources, permitted } = queue;
   const hasUser = useSession().user !== "";
   const place = useRef<HTMLDivElement>(null);
   useEffect(() => void place.current?.firstElementChild?.scrollIntoView({ block: "nearest" }), []);
-  const onDone = () => {
-    reload();
-    setVersion(version + 1);
-  };
+  const lacks = (operation: keyof typeof requirements) =>
+    permitted.includes(operation) ? undefined : `Requires ${requirements[operation]} on this queue`;
   const running = tasks.find(({ status }) => status === "RUNNING");
   const cancel = async (requestId: string) => {
-    await admin.redriveQueue({ requestId, queue: name, cancel: true }).finally(onDone);
+    await admin.redriveQueue({
+      requestId,
+      queue: name,
+      id,
+      cancel: true,
+      taskId: running?.id ?? "",
+    });
     return "The redrive was cancelled.";
   };
-  const opener = (title: string, Change: typeof Send) => (
-    <Opener small dialog={(onClose) => <Change queue={queue} onDone={onDone} onClose={onClose} />}>
+  const opener = (title: string, operation: keyof typeof requirements, Change: typeof Send) => (
+    <Opener
+      small
+      lacks={lacks(operation)}
+      dialog={(onClose) => <Change queue={queue} onClose={onClose} />}
+    >
       {title}
     </Opener>
   );
   const actions = (
     <>
-      {opener("Send a message", Send)}
+      {opener("Send a message", "send", Send)}
       {running && (
-        <Button small onClick={() => attempt(cancel)}>
+        <Button small lacks={lacks("cancel")} onClick={() => attempt(cancel)}>
           Cancel the redrive
         </Button>
       )}
-      {!running && sources.length > 0 && opener("Redrive", Redrive)}
-      {opener("Purge", Purge)}
+      {!running && sources.length > 0 && opener("Redrive", "redrive", Redrive)}
+      {opener("Purge", "purge", Purge)}
     </>
   );
-  const ended = tasks.filter((task) => task !== running).at(0)?.startedMs;
+  const unreadable = lacks("peek");
   return (
     <div ref={place} class="stack">
       <Card title={name} actions={actions}>
@@ -184,7 +212,13 @@ export function QueueView({ queue, onDone: reload }: { queue: Queue; onDone: () 
           />
         )}
       </Card>
-      {hasUser ? <Messages key={String(ended)} queue={name} version={version} /> : <UserLogin />}
+      {!hasUser && <UserLogin />}
+      {hasUser && unreadable === undefined && <Messages queue={queue} />}
+      {hasUser && unreadable !== undefined && (
+        <Card title="Messages">
+          <Empty title="Your user may not read the messages.">{unreadable}.</Empty>
+        </Card>
+      )}
     </div>
   );
 }

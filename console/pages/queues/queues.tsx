@@ -6,6 +6,7 @@ import { useEffect, useState } from "preact/hooks";
 import type { Queue } from "../../../src/proto/strongroom/admin/v1/queues_pb.ts";
 import { admin } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
+import { useSession } from "../../api/session.ts";
 import { Opener } from "../../ui/dialog.tsx";
 import { count, duration } from "../../ui/format.ts";
 import { Badge, Card, Page, Stat } from "../../ui/layout.tsx";
@@ -88,17 +89,15 @@ export function Queues() {
     setPrefix(text);
     setPath([]);
   };
-  const show = (name: string) => {
-    select(name);
-    poll.reload();
-  };
+  const mayCreate = useSession().may("operator") || poll.data?.mayCreate === true;
   const actions = (
     <>
       <SearchField label="Name prefix" onSearch={search} />
       <Opener
         kind="primary"
         icon="plus"
-        dialog={(close) => <NewQueue onDone={show} onClose={close} />}
+        lacks={mayCreate ? undefined : "Requires sqs|createqueue"}
+        dialog={(close) => <NewQueue onDone={select} onClose={close} />}
       >
         New queue
       </Opener>
@@ -124,9 +123,16 @@ export function Queues() {
                   rowKey={({ name }) => name}
                   empty="No queue has this prefix."
                 />
-                {isPaged && <Pager path={path} setPath={setPath} next={next || null} />}
+                {isPaged && (
+                  <Pager
+                    path={path}
+                    setPath={setPath}
+                    next={next || null}
+                    isEmpty={queues.length === 0}
+                  />
+                )}
               </Card>
-              {shown && <QueueView key={selected} queue={shown} onDone={poll.reload} />}
+              {shown && <QueueView key={`${selected} ${shown.id}`} queue={shown} />}
             </>
           );
         }}
