@@ -33,6 +33,13 @@ const tile = (server: Server) => operator.page.getByRole("listitem", { name: add
 const leads = async (server: Server) => ((await call(server, "ROLE")) as string[])[0] === "master";
 const isLeader = (server: Server) => operator.sees(/^leader$/, tile(server));
 
+/** Presses Save, and waits for the node's answer. */
+async function isSaved(visitor: Visitor): Promise<boolean> {
+  const answer = visitor.page.waitForResponse(/ChangeUser$/);
+  await visitor.press("Save");
+  return (await answer).ok();
+}
+
 beforeAll(async () => {
   etcd = await EtcdCluster.start();
   home = await EtcdCluster.start();
@@ -83,6 +90,8 @@ test("cluster: a follower shows all groups, their backups and keys, and a join t
   await operator.page.getByRole("button", { name: "Rotate key 4" }).waitFor();
   expect((await alone.status()).active).toMatchObject({ storage: 4 });
   await operator.sees("Erasures in group 1");
+  await operator.press("Proof of key 1");
+  await operator.sees(/^Not checked: .*etcd/, operator.page.getByRole("region", { name: "Proof" }));
   await operator.go("Cluster");
   await operator.sees(/Fullest: slots 3264-3327 of group 0, (about )?3 keys/);
   const card = (name: string) => operator.page.getByRole("region", { name });
@@ -158,7 +167,23 @@ test("cluster: a user of a follower reaches the keys of each group, under its ru
   await data.submit({ Name: "bot", "New password": "secret" }, "Save");
   for (const leader of [other, alone]) expect(await call(leader, "ACL", "USERS")).toContain("bot");
   await visitor.sees("~a ~e");
+  await visitor.sees("different in group 0");
   await visitor.go("Data");
+});
+
+test("cluster: a change of a user in one group stops the save in all of them", async () => {
+  const { visitor } = data;
+  await visitor.go("Activity");
+  for (const name of ["Users", "Edit bot"]) await visitor.press(name);
+  await call(other, "ACL", "SETUSER", "bot", "off");
+  await visitor.dialog.getByLabel("Rules").fill("+ping");
+  await visitor.press("Save");
+  await visitor.sees("group 0: this user has been changed");
+  await visitor.press("Cancel");
+  expect(String(await call(alone, "ACL", "GETUSER", "bot"))).not.toContain("+ping");
+  await visitor.sees("disabled");
+  await visitor.go("Data");
+  await data.command.waitFor();
 });
 
 test("cluster: the lead is handed over and back, and a killed leader is replaced", async () => {
@@ -169,7 +194,16 @@ test("cluster: the lead is handed over and back, and a killed leader is replaced
   const { output } = await alone.run("cluster", "failover", nodeId);
   expect(output).toContain(`node ${nodeId} leads group 0`);
   await isLeader(other);
+  const editor = new DataPage(await Visitor.at(adminUrl(own.dataDir)));
+  await editor.visitor.logIn("ann", "secret");
+  await editor.visitor.go("Activity");
+  for (const name of ["Users", "Edit bot"]) await editor.visitor.press(name);
   await other.kill();
+  // The form was opened under the old leader. Until there is a new one, a save changes nothing.
+  await editor.visitor.dialog.getByLabel("Rules").fill("+ping");
+  await expect.poll(() => isSaved(editor.visitor)).toBe(true);
+  for (const leader of [own, alone])
+    expect(String(await call(leader, "ACL", "GETUSER", "bot"))).toContain("+ping");
   // A call waits for the new leader, but a slow machine may need longer.
   await expect.poll(() => data.run("get c")).toBe('"2"');
   expect(await data.run("incr c")).toBe("(integer) 3");
@@ -177,6 +211,9 @@ test("cluster: the lead is handed over and back, and a killed leader is replaced
   await operator.sees(`(${address(other)}) is not running`);
   await operator.inspect("cluster");
   await alone.kill();
+  for (const name of ["Clients", "Users"]) await editor.visitor.press(name);
+  await editor.visitor.sees("No user can be changed without group 1.");
+  expect(await editor.page.getByRole("button", { name: "Edit bot" }).isDisabled()).toBe(true);
   await operator.go("Overview");
   await operator.sees("Group 1: its leader is not responding.");
   await operator.sees("Failing");

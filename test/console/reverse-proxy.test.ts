@@ -61,6 +61,8 @@ test.each([
   expect(user.page.url()).toBe(`${url}/`);
   expect(await user.page.getByText("Your session has ended").count()).toBe(0);
   expect([...operator.faults, ...user.faults]).toEqual([]);
+  expect((await user.page.goto(`${url}/docs`))?.status()).toBe(200);
+  expect(user.page.url()).toBe(`${url}/docs/`);
   expect((await user.page.goto(`${url}/metrics`))?.status()).toBe(401);
 
   const token = tokenFile(stateFolderOf(stateDir, server.dataDir));

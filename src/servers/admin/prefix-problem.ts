@@ -1,6 +1,7 @@
 /**
  * Recognizes text that was not meant as a literal prefix, for `erase` and for the console. Hazard:
- * such a prefix matches nothing, so the erasure would succeed and be certified while the keys remain.
+ * such a prefix matches nothing, so the erasure would succeed and be certified while the keys
+ * remain.
  * @module
  */
 
