@@ -164,8 +164,12 @@ test("backups: no command is offered for a time that Verify has found broken", a
   const bytes = (await objects.get(lost)) as Buffer;
   await objects.delete(lost);
   await operator.go("Backups");
+  // Earlier toasts would cover the button for a while.
+  await operator.page.reload();
+  await command().waitFor();
   await operator.press("Verify");
   await operator.sees("BACKUP_OBJECT_MISSING");
+  expect(await command().count()).toBe(0);
   await operator.sees("The backup of the newest state is damaged");
   await operator.page.reload();
   await operator.sees("The backup of the newest state is damaged");

@@ -2,6 +2,7 @@
  * The continuous backup: its lag, its timelines and its verification.
  * @module
  */
+import { useState } from "preact/hooks";
 import { toPlain } from "../../../src/servers/admin/convert.ts";
 import { admin } from "../../api/client.ts";
 import { alarmsIn, type Group, type Health, isCluster, useHealth } from "../../api/health.ts";
@@ -18,11 +19,13 @@ import type { Timeline } from "./times.ts";
 
 type Status = NonNullable<Group["backup"]>;
 
-const verify = (full: boolean) =>
+/** @param onFaults - Called before the faults are shown. */
+const verify = (full: boolean, onFaults: () => void) =>
   async function* (signal: AbortSignal): AsyncGenerator<Step> {
     for await (const one of admin.verifyBackup({ full }, { signal })) {
       const parts = `${bytes(one.bytes)} of data ${full ? "were decrypted" : "are present"}`;
       const checked = `The chain of ${plural(one.records, "record")} is authentic, and ${parts}.`;
+      if (one.failures > 0) onFaults();
       yield { ...one, checked: one.isDone ? checked : null };
     }
   };
@@ -91,10 +94,12 @@ function Configured({ health, statuses }: { health: Health; statuses: readonly S
     one.gaps,
     one.problem === "",
   ]);
-  // Listing a large backup can take minutes.
+  // Listing a large backup can take minutes. After a fault, the old list must not stay that long.
+  const [faults, setFaults] = useState(0);
+  const discardList = () => setFaults((last) => last + 1);
   const poll = usePoll(
     async (options) => toPlain(await admin.listBackup({}, { ...options, timeoutMs: 0 })),
-    [],
+    [faults],
     null,
   );
   useReload(poll, shape.join());
@@ -120,7 +125,7 @@ function Configured({ health, statuses }: { health: Health; statuses: readonly S
       <Verification
         title="Verification"
         note="Finds missing or changed objects. The full check also decrypts all data."
-        checks={{ Verify: verify(false), "Verify in full": verify(true) }}
+        checks={{ Verify: verify(false, discardList), "Verify in full": verify(true, discardList) }}
       />
     </>
   );

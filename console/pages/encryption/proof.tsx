@@ -52,7 +52,7 @@ export function ProofResult({ proof, onClose }: { proof: SavedProof; onClose: ()
           .map((one) => (
             <p key={one.surface}>
               {one.surface}: {count(one.count)} found, {bytes(one.bytes)}.{" "}
-              <Clipped text={one.files.join(" ")} max={120} />
+              <Clipped text={one.files.join("; ")} max={120} />
             </p>
           ))}
         {notes.map((text) => (
