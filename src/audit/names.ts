@@ -4,7 +4,7 @@
  * @module
  */
 
-/** A multi-byte character of UTF-8 (RFC 3629), a stray byte, or a backslash that reads like `\xff`. */
+/** A multi-byte character (RFC 3629), a stray byte, or a backslash that reads like `\xff`. */
 const special = new RegExp(
   [
     /[\xc2-\xdf][\x80-\xbf]/,

@@ -1,5 +1,5 @@
 // Goal: the Backups and Encryption pages tell the truth about a real bucket and a real Vault.
-// Method: Chromium drives the pages of one node, whose KEK is in Vault and whose backup is in MinIO.
+// Method: Chromium drives the pages of one node, with its KEK in Vault and its backup in MinIO.
 // The copied restore commands are run in a shell.
 // @module-tag chromium
 // @module-tag minio
@@ -78,7 +78,8 @@ const command = () => operator.page.getByRole("figure", { name: "the restore com
 /** Runs the command that the page shows. @returns the restored value. */
 async function restore(): Promise<unknown> {
   const folder = temporaryFolder();
-  const script = `strongroom() { "${process.execPath}" "${program}" "$@"; }; ${await command().locator("code").innerText()}`;
+  const shown = await command().locator("code").innerText();
+  const script = `strongroom() { "${process.execPath}" "${program}" "$@"; }; ${shown}`;
   const { status, output } = await new Process(["sh", "-c", script], { folder, environment }).ended;
   expect(status, output).toBe(0);
   const restored = await nodeWith({ dataDir: join(folder, "restored") }).start();
@@ -170,11 +171,11 @@ test("backups: no command is offered for a time that Verify has found broken", a
   await operator.press("Verify");
   await operator.sees("BACKUP_OBJECT_MISSING");
   expect(await command().count()).toBe(0);
-  await operator.sees("The backup of the newest state is damaged");
+  await operator.sees("The backup of the newest state is corrupted");
   await operator.page.reload();
-  await operator.sees("The backup of the newest state is damaged");
+  await operator.sees("The backup of the newest state is corrupted");
   expect(await command().count()).toBe(0);
-  await operator.inspect("backups-damaged");
+  await operator.inspect("backups-corrupted");
   await operator.press("Use the nearest");
   expect(await restore()).toBe("first");
   await objects.create(lost, bytes);

@@ -20,7 +20,7 @@ export interface ListedUser {
   readonly accessKeys: number;
 }
 
-export interface UserList {
+interface UserList {
   readonly users: readonly ListedUser[];
   /** The reason why no user can be changed at present, if there is one. */
   readonly obstacle: string | undefined;

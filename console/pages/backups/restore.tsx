@@ -79,7 +79,9 @@ function Track({
         >{`Gap of ${duration(toMs - fromMs)}, from ${time(fromMs)}. `}</small>
       ))}
       {gaps.length > gapsShownMax && (
-        <small class="muted">{`The track also shows ${plural(gaps.length - gapsShownMax, "earlier gap")}. `}</small>
+        <small class="muted">
+          The track also shows {plural(gaps.length - gapsShownMax, "earlier gap")}.
+        </small>
       )}
       {problem !== "" && <Banner quotes tone="bad" title={problem} />}
     </div>
@@ -125,7 +127,7 @@ function Tracks({
       <div class="row between muted">
         <small>{time(first)}</small>
         <small class="marks" aria-hidden="true">
-          <i class="period" /> restorable <i class="gap" /> gap or damage <i class="base" /> base
+          <i class="period" /> restorable <i class="gap" /> lost <i class="base" /> base
         </small>
         <small>{time(last)}</small>
       </div>
@@ -134,7 +136,7 @@ function Tracks({
 }
 
 function Unavailable(props: {
-  reason: "uncovered" | "damaged";
+  reason: "uncovered" | "corrupted";
   ms: number | null;
   ends: readonly number[];
   pick(ms: number): void;
@@ -143,13 +145,13 @@ function Unavailable(props: {
   const distance = (end: number) => (ms === null ? -end : Math.abs(end - ms));
   const nearest = ends.toSorted((one, other) => distance(one) - distance(other)).at(0);
   const subject = ms === null ? "the newest state" : "this time";
-  const isDamaged = reason === "damaged";
-  const title = isDamaged
-    ? `The backup of ${subject} is damaged, so it cannot be restored.`
+  const isCorrupted = reason === "corrupted";
+  const title = isCorrupted
+    ? `The backup of ${subject} is corrupted, so it cannot be restored.`
     : `The backup does not cover ${subject}.`;
   return (
     <Banner
-      tone={isDamaged ? "bad" : "warn"}
+      tone={isCorrupted ? "bad" : "warn"}
       title={title}
       actions={
         nearest !== undefined && <Button onClick={() => pick(nearest)}>Use the nearest</Button>
@@ -158,7 +160,7 @@ function Unavailable(props: {
       {nearest === undefined
         ? "No time can be restored until each group has an intact base backup."
         : `The nearest available time is ${exact(nearest)} UTC.`}
-      {isDamaged && " If you have repaired the backup, verify it in full again."}
+      {isCorrupted && " If you have repaired the backup, verify it in full again."}
     </Banner>
   );
 }

@@ -19,7 +19,7 @@ function covers(timeline: Timeline, ms: number | null): boolean {
   return periods.length > 0 && gaps.every(({ toMs }) => toMs <= endOf(timeline));
 }
 
-function isDamaged({ broken, problem }: Timeline, ms: number | null): boolean {
+function isCorrupted({ broken, problem }: Timeline, ms: number | null): boolean {
   if (ms === null) return problem !== "" || broken.some(({ toMs }) => toMs === 0);
   return broken.some(({ fromMs, toMs }) => fromMs <= ms && (toMs === 0 || ms <= toMs));
 }
@@ -32,18 +32,18 @@ export function timelinesAt(
   { timelines }: Backup,
   groups: readonly number[],
   ms: number | null,
-): Timeline[] | "uncovered" | "damaged" {
+): Timeline[] | "uncovered" | "corrupted" {
   const chosen: Timeline[] = [];
   for (const group of groups) {
     const own = timelines.filter((one) => one.group === group);
-    // Another timeline holds other data, so it never stands in for a damaged one.
+    // Another timeline holds other data, so it never stands in for a corrupted one.
     const written = own.find(({ isWritten }) => isWritten);
     const found =
       written !== undefined && (ms === null || covers(written, ms))
         ? written
         : own.find((one) => covers(one, ms));
     if (found === undefined) return "uncovered";
-    if (isDamaged(found, ms)) return "damaged";
+    if (isCorrupted(found, ms)) return "corrupted";
     if (!covers(found, ms)) return "uncovered";
     chosen.push(found);
   }
@@ -61,6 +61,6 @@ export function restorableEnds(backup: Backup, groups: readonly number[]): numbe
     .toSorted((one, other) => one - other);
 }
 
-/** The damaged periods, up to the timeline's end. */
+/** The corrupted periods, up to the timeline's end. */
 export const brokenPeriods = (timeline: Timeline) =>
   timeline.broken.map(({ fromMs, toMs }) => ({ fromMs, toMs: toMs || endOf(timeline) }));

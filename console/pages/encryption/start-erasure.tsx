@@ -46,9 +46,7 @@ function prefixesIn(lines: string, isLiteral: boolean): Prefix[] {
 }
 
 const misread = ({ line }: Prefix, problem: string): Error =>
-  new Error(
-    `Line ${line} ${problem}. Nothing was erased. Correct it, or choose to take it exactly as typed`,
-  );
+  new Error(`Line ${line} ${problem}. Nothing was erased. Correct it, or take it exactly as typed`);
 
 /** The keys of each prefix in all groups. */
 async function countKeys(all: readonly Prefix[], groups: readonly number[], signal: AbortSignal) {

@@ -21,7 +21,7 @@ import { type Part, sealedPartBytes } from "../../formats/backup/part.ts";
 import { objectError } from "../../formats/backup/place.ts";
 import { logDigestOf } from "../../formats/codec/log-entry.ts";
 import type { StoredObject } from "../../platform/objects/objects.ts";
-import { brokenTimes, type DamagedRecord } from "./damage.ts";
+import { type BrokenRecord, brokenTimes } from "./broken-times.ts";
 import { type Overview, overviewOf } from "./overview.ts";
 import {
   inOrder,
@@ -92,7 +92,7 @@ class Verification {
   records = 0;
   bytes = 0;
   readonly problems = new Map<string, Problem>();
-  readonly damaged: DamagedRecord[] = [];
+  readonly broken: BrokenRecord[] = [];
   /** The names of the parts that were checked. */
   readonly parts = new Set<string>();
   private readonly reader: TimelineReader;
@@ -144,7 +144,7 @@ class Verification {
       const lacks = record ? await this.check(record, before, kept).catch(failed) : "record";
       const number = this.first + this.records;
       const lastIndex = record?.content.lastIndex ?? 0;
-      if (lacks !== null) this.damaged.push({ number, lacks, intactMs, lastIndex });
+      if (lacks !== null) this.broken.push({ number, lacks, intactMs, lastIndex });
       intactMs = record?.content.timeMs ?? intactMs;
       before = record;
       source.progress(`checking timeline ${name.timeline}`, ++this.records / count);
@@ -187,7 +187,7 @@ class Verification {
 
   /**
    * @param kept - The record of the oldest base backup whose parts must exist.
-   * @returns the kind of its parts if one of them is damaged, or else null.
+   * @returns the kind of its parts if one of them is corrupted, or else null.
    */
   private async check(record: OpenedRecord, before: OpenedRecord | undefined, kept: number) {
     const { header, content } = record;
@@ -294,7 +294,7 @@ export async function verifyTimeline(reader: TimelineReader, isFull: boolean): P
       bytes,
       parts: parts.size,
       problems,
-      brokenMs: brokenTimes(overview?.base?.bases ?? [], check.damaged),
+      brokenMs: brokenTimes(overview?.base?.bases ?? [], check.broken),
       unused,
     };
   }

@@ -18,7 +18,7 @@ import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
 import { pause } from "../../platform/testing/wait.ts";
 import { listBackup, verifyBackup } from "./backup.ts";
-import { BackupDamage } from "./backup-damage.ts";
+import { BrokenTimes } from "./broken-times.ts";
 
 const { signal } = new AbortController();
 
@@ -27,14 +27,14 @@ async function open(kek: string) {
   const rig = await openWithBackup(new MemoryDisk(), destination, { keks: [kek] });
   await rig.run("set", "key", "value");
   await caughtUp(rig);
-  const damage = new BackupDamage();
+  const brokenTimes = new BrokenTimes();
   const report = async (full = true) =>
-    (await Array.fromAsync(verifyBackup(rig.node, damage, full, signal))).at(-1);
+    (await Array.fromAsync(verifyBackup(rig.node, brokenTimes, full, signal))).at(-1);
   const verify = async () => {
     const codes = (await report())?.findings?.map(({ code }) => code);
     return { codes, hasAlarm: eventsOf(rig).includes("backup-damaged") };
   };
-  const list = async () => (await listBackup(rig.node, damage)).timelines[0];
+  const list = async () => (await listBackup(rig.node, brokenTimes)).timelines[0];
   return { rig, objects: destination.objects, report, verify, list };
 }
 
@@ -86,7 +86,7 @@ test("verify backup: a lost record breaks exactly the times whose restore needs 
     await report(false);
     const { broken, problem } = await list();
     await using all = new Timelines(rig.node.openBackup(signal, () => {}).source);
-    // The listing itself reports the damage of the newest record and of the newest base.
+    // The listing itself reports the corruption of the newest record and of the newest base.
     const overview =
       problem === "" && (await overviewOf(all.of((await timelinesAt(all.source))[0])));
     const edges = broken.flatMap((one) => [one.fromMs - 1n, one.fromMs, one.toMs, one.toMs + 1n]);
@@ -103,7 +103,7 @@ test("verify backup: a lost record breaks exactly the times whose restore needs 
   expect(found).toBeGreaterThan(records.length);
 });
 
-test("verify backup: only a full verification forgets the damage that one has found", async () => {
+test("verify backup: a quick verification keeps the findings of a full one", async () => {
   const { objects, report, list } = await withHistory();
   const [name, bytes] =
     [...objects].findLast(([one]) => one.includes("/data/")) ?? expect.unreachable();

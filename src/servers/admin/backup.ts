@@ -15,7 +15,7 @@ import { timelinePrefix } from "../../formats/backup/names.ts";
 import { systemClock } from "../../platform/process/clock.ts";
 import type { VerifyBackupResponseSchema } from "../../proto/strongroom/admin/v1/admin_pb.ts";
 import type { AdminBackend } from "./backend.ts";
-import type { BackupDamage } from "./backup-damage.ts";
+import type { BrokenTimes } from "./broken-times.ts";
 import { withProgress } from "./streams.ts";
 
 type Verification = MessageInitShape<typeof VerifyBackupResponseSchema>;
@@ -28,7 +28,7 @@ const msOf = ({ time }: { readonly time: string }): bigint => BigInt(Date.parse(
  * Only each request has a timeout, because their number grows with the backup.
  * @throws BACKUP_NOT_CONFIGURED, DESTINATION_*, KEK_*.
  */
-export async function listBackup(backend: AdminBackend, damage: BackupDamage) {
+export async function listBackup(backend: AdminBackend, brokenTimes: BrokenTimes) {
   const { source, keks } = backend.openBackup(new AbortController().signal, () => {});
   await using all = new Timelines(source);
   const { timelines } = await listTimelines(all, systemClock.nowMs());
@@ -41,7 +41,7 @@ export async function listBackup(backend: AdminBackend, damage: BackupDamage) {
       problem,
       baseBytes: BigInt(bytes),
       baseMs: bases.map(msOf),
-      broken: damage.periodsOf(timeline, bases.map(msOf)),
+      broken: brokenTimes.periodsOf(timeline, bases.map(msOf)),
       periods: periods.map(({ from, to }) => ({ fromMs: msOf(from), toMs: msOf(to) })),
       gaps: gaps.map(({ from, to }) => ({ fromMs: msOf(from), toMs: msOf(to) })),
     })),
@@ -57,7 +57,7 @@ function brokenTimesOf(result: Verified, problems: readonly Problem[]): readonly
 
 async function verifyAll(
   backend: AdminBackend,
-  damage: BackupDamage,
+  brokenTimes: BrokenTimes,
   all: Timelines,
   full: boolean,
   begins: (nth: number, of: number) => void,
@@ -78,7 +78,10 @@ async function verifyAll(
   const warnings: string[] = [];
   const warn = (text: string): void => void warnings.push(text);
   const problems = await problemsOf({ ...all.source, progress: () => {}, warn }, results, false);
-  damage.record(new Map(results.map((one) => [one.timeline, brokenTimesOf(one, problems)])), full);
+  brokenTimes.record(
+    new Map(results.map((one) => [one.timeline, brokenTimesOf(one, problems)])),
+    full,
+  );
   if (problems.length === 0 && !results.some(({ overview }) => overview?.base))
     throw new StrongroomError("BACKUP_NOT_FOUND", "no timeline has a base backup");
   return {
@@ -95,7 +98,7 @@ async function verifyAll(
 /** @throws BACKUP_NOT_CONFIGURED, BACKUP_NOT_FOUND, DESTINATION_*, KEK_*. */
 export async function* verifyBackup(
   backend: AdminBackend,
-  damage: BackupDamage,
+  brokenTimes: BrokenTimes,
   full: boolean,
   signal: AbortSignal,
 ): AsyncGenerator<Verification> {
@@ -106,7 +109,7 @@ export async function* verifyBackup(
     part = (before + own) / count;
   });
   await using all = new Timelines(source);
-  const work = verifyAll(backend, damage, all, full, (nth, of) => {
+  const work = verifyAll(backend, brokenTimes, all, full, (nth, of) => {
     before = nth;
     count = of;
   });

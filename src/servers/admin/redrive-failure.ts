@@ -15,7 +15,7 @@ const causes: ReadonlyMap<string, string> = new Map([
   ],
   [
     "OverLimit",
-    "the queue to which a message should go has reached the limit of 4 billion messages; drain it first",
+    "a message's destination has reached the limit of 4 billion messages; drain it first",
   ],
 ]);
 

@@ -55,7 +55,7 @@ test("users: a concurrent change of another user is no conflict", async () => {
   expect(audited).toMatchObject([{ what: "acl|setuser", user: "root", subject: "user u" }]);
 });
 
-test("users: nothing is overwritten or recreated, even if the new user looks the same", async () => {
+test("users: nothing is overwritten or recreated, even by an identical user", async () => {
   const { users, change, seen } = await open();
   await expect(change(rules("off"), [])).rejects.toThrow("already exists");
   const before = seen();

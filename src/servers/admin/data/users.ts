@@ -19,7 +19,7 @@ import type { RedisServer } from "../../redis/server/server.ts";
 import { type Actor, mayRun, titleOf, userOf } from "./actor.ts";
 
 /** Long enough for a failover. */
-const leaderWait = { backoff: 200, attemptsMax: 40 };
+const leaderWait = { backoff: 200, deadlineMs: 8000 };
 
 const latin1 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
 const refused = (why: string) => new StrongroomError("USER_REFUSED", why);
@@ -96,9 +96,8 @@ export async function changeInAllGroups(
   groups: readonly number[],
   atLeader: (group: number, isCheck: boolean) => Promise<unknown>,
 ): Promise<void> {
-  const retryIf = (error: Error): boolean => isStrongroomError(error) && error.retryable;
   const check = (group: number) =>
-    retry(keepAliveTime, { ...leaderWait, retryIf }, () => atLeader(group, true)).catch((error) => {
+    retry(keepAliveTime, leaderWait, () => atLeader(group, true)).catch((error) => {
       if (groups.length === 1 || !isStrongroomError(error)) throw error;
       throw new StrongroomError(error.code, `group ${group}: ${error.detail}`);
     });

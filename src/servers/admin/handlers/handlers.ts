@@ -18,7 +18,7 @@ import {
 } from "../../../proto/strongroom/admin/v1/admin_pb.ts";
 import type { NodeStatus } from "../../../replica/api/api.ts";
 import { listBackup, verifyBackup } from "../backup.ts";
-import { BackupDamage } from "../backup-damage.ts";
+import { BrokenTimes } from "../broken-times.ts";
 import { gatherCertificate } from "../certificate.ts";
 import { groupNumbers, machinesField } from "../cluster.ts";
 import { toMessage } from "../convert.ts";
@@ -72,9 +72,9 @@ type Surveying = Pick<
 function surveying(
   { backend, acceptedRisks = [], overview, bucket = {} }: HandlerDeps,
   groups: OtherGroups,
-  damage: BackupDamage,
+  brokenTimes: BrokenTimes,
 ): Surveying {
-  const list = shared(() => listBackup(backend, damage));
+  const list = shared(() => listBackup(backend, brokenTimes));
   const { backupEndpoint: endpoint = "", backupAddressing = "auto" } = bucket;
   const addressing = backupAddressing === "auto" ? "" : backupAddressing;
   return {
@@ -106,7 +106,11 @@ function surveying(
 
 type Streaming = Pick<Implementation, "verify" | "verifyBackup" | "watchRewrite">;
 
-function streaming({ backend }: HandlerDeps, groups: OtherGroups, damage: BackupDamage): Streaming {
+function streaming(
+  { backend }: HandlerDeps,
+  groups: OtherGroups,
+  brokenTimes: BrokenTimes,
+): Streaming {
   const streams = new Streams();
   return {
     async *verify(request, context: HandlerContext) {
@@ -119,7 +123,7 @@ function streaming({ backend }: HandlerDeps, groups: OtherGroups, damage: Backup
       });
     },
     verifyBackup: ({ full }, { signal }: HandlerContext) =>
-      streams.run("verify", signal, () => verifyBackup(backend, damage, full, signal)),
+      streams.run("verify", signal, () => verifyBackup(backend, brokenTimes, full, signal)),
     async *watchRewrite({ keyId }, context: HandlerContext) {
       const { signal } = context;
       yield* streams.run("watch", signal, async function* () {
@@ -138,13 +142,13 @@ export function adminHandlers(deps: HandlerDeps): Implementation {
   const changes = new Changes(deps);
   const { backend } = deps;
   const groups = new OtherGroups(backend.cluster);
-  const damage = new BackupDamage();
+  const brokenTimes = new BrokenTimes();
   return groups.route({
     ...keyHandlers(backend, deps.probe, changes),
     ...queueHandlers(deps, changes),
     ...clusterHandlers(deps, changes, groups),
-    ...streaming(deps, groups, damage),
-    ...surveying(deps, groups, damage),
+    ...streaming(deps, groups, brokenTimes),
+    ...surveying(deps, groups, brokenTimes),
     acknowledgeAlarm: async (request) => {
       const acknowledge = async (): Promise<void> => {
         if (!isAlarmEvent(request.event)) throw invalid("event must be a name from docs/alarms.md");

@@ -8,7 +8,7 @@
 /** For each timeline, the times from which no state can be restored until the next base. */
 type Findings = ReadonlyMap<string, readonly number[]>;
 
-export class BackupDamage {
+export class BrokenTimes {
   private quick: Findings = new Map();
   private full: Findings = new Map();
 

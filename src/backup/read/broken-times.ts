@@ -1,12 +1,12 @@
 /**
  * Works out which times of a timeline a verification has found to be lost. A restore reads the last
  * base backup before its target, and all records from that base's writer epoch up to the target.
- * Damage therefore lasts until the next base backup that does not depend on the same object.
+ * Corruption therefore lasts until the next base backup that does not depend on the same object.
  * @module
  */
 import type { BasePlace } from "../../formats/backup/content.ts";
 
-export interface DamagedRecord {
+export interface BrokenRecord {
   readonly number: number;
   /**
    * `record`: it cannot be read, or breaks the chain. `entries`: its log entries cannot be read.
@@ -19,15 +19,15 @@ export interface DamagedRecord {
   readonly lastIndex: number;
 }
 
-function affects(base: BasePlace, { number, lacks, lastIndex }: DamagedRecord): boolean {
+function affects(base: BasePlace, { number, lacks, lastIndex }: BrokenRecord): boolean {
   if (lacks === "data") return number === base.record;
   return number >= base.writerEpoch && (lacks === "record" || lastIndex > base.index);
 }
 
 /** @returns the times from which no state can be restored until the next base backup. */
-export function brokenTimes(bases: readonly BasePlace[], all: readonly DamagedRecord[]): number[] {
+export function brokenTimes(bases: readonly BasePlace[], all: readonly BrokenRecord[]): number[] {
   return bases.flatMap((base, nth) => {
-    const startOf = ({ number, intactMs }: DamagedRecord): number =>
+    const startOf = ({ number, intactMs }: BrokenRecord): number =>
       number <= base.record ? base.timeMs : Math.max(base.timeMs, intactMs) + 1;
     const fromMs = all
       .filter((one) => affects(base, one))
