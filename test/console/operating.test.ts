@@ -102,8 +102,8 @@ test("analysis and feeds: a user gets nothing about other keys", async () => {
   expect(await visitor.page.locator("main").innerText()).not.toMatch(/session:|video|tenant:[02]/);
   await visitor.go("Activity");
   await visitor.press("Monitor");
-  await visitor.press("Start");
-  await visitor.sees("it requires access to all keys");
+  const start = visitor.page.getByRole("button", { name: "Start", disabled: true });
+  expect(await start.getAttribute("title")).toContain("read access to all keys");
   await visitor.close();
 });
 

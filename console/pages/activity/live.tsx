@@ -123,10 +123,11 @@ function FeedTable(props: { feed: Feed; isOn: boolean; titles: readonly [string,
 export function Monitor({ redis, nodeId }: { redis: Redis; nodeId: string }) {
   const { feed, isOn, setOn } = useFeed(nodeId, { monitor: true });
   if (useSession().user === "") return <UserLogin />;
+  const needed = "Requires the permission to run MONITOR, and read access to all keys";
   const toggle = (
     <Button
       kind="primary"
-      lacks={isOn ? undefined : redis.lacks("MONITOR")}
+      lacks={isOn || redis.permits("MONITOR") ? undefined : needed}
       onClick={() => setOn(!isOn)}
     >
       {isOn ? "Stop" : "Start"}

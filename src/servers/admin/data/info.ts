@@ -11,7 +11,7 @@ import { isWrite } from "../../../state/commands/command.ts";
 import { usageOf } from "../../../state/commands/syntax.ts";
 import type { TableEntry } from "../../redis/context.ts";
 import type { RedisServer } from "../../redis/server/server.ts";
-import { type Actor, mayRun, titleOf, userOf, writesAnyKey } from "./actor.ts";
+import { type Actor, mayRun, readsAllKeys, titleOf, userOf, writesAnyKey } from "./actor.ts";
 import { changes, isDestructive } from "./rules.ts";
 
 const writesKeys = ({ spec }: TableEntry): boolean =>
@@ -33,13 +33,16 @@ export function dataInfo(
   const view = server.cluster?.view ?? null;
   const { own = 0, all = [] } = view?.groups ?? {};
   const mayWrite = user !== null && writesAnyKey(user);
+  // MONITOR can show any key.
+  const withheld = readsAllKeys(user) ? "" : "monitor";
   const commands = server.table.all.map((entry) => {
     const { arguments: syntax, summary } = entry.spec ?? entry.server!;
     return {
       name: titleOf(entry.name),
       syntax: usageOf("", syntax).trim(),
       summary,
-      permitted: mayRun(user, entry.name) && (mayWrite || !writesKeys(entry)),
+      permitted:
+        mayRun(user, entry.name) && entry.name !== withheld && (mayWrite || !writesKeys(entry)),
       changes: changes(entry),
       destructive: isDestructive(entry),
     };
