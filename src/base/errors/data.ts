@@ -45,6 +45,6 @@ export const dataErrors = {
     retryable: false,
     what: "the change of the user has not reached all groups",
     kept: "it is durable in the groups that it has reached",
-    todo: "open the user again and repeat the change, or run `strongroom cluster sync-users`",
+    todo: "repeat the change, or run `strongroom cluster sync-users --from GROUP`",
   },
 } as const satisfies Record<string, ErrorRow>;
