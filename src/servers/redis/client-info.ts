@@ -35,7 +35,7 @@ export function flagsOf(server: ServerContext, client: ClientConnection): string
 }
 
 /** A connection's memory use, in bytes. */
-export function memoryOf({ stats, session }: ClientConnection): number {
+export function memoryOf({ stats, session }: Pick<ClientConnection, "stats" | "session">): number {
   const input = stats.queryBytes + stats.queryRoomBytes + stats.argumentBytes;
   return input + stats.outputBytes + (session.transaction?.bytes ?? 0);
 }

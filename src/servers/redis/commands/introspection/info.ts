@@ -7,10 +7,10 @@
 import type { Call } from "../../context.ts";
 import { actsAsOne } from "../../group-calls.ts";
 import { always, command } from "../define.ts";
-import { type Figures, figuresOfGroup, groupSections } from "./info/group.ts";
-import { sections } from "./info/sections.ts";
+import { figuresOfGroup, groupSections } from "./info/group.ts";
+import { type Figures, figuresOf, type Section, sections } from "./info/sections.ts";
 
-function selected(args: Call["args"], all: typeof sections): typeof sections {
+function selected(args: Call["args"], all: readonly Section[]): readonly Section[] {
   const asked = Array.from({ length: args.count }, (_, i) => args.text(i).toLowerCase());
   const every = asked.includes("all") || asked.includes("everything");
   const usual = asked.length === 0 || asked.includes("default");
@@ -19,23 +19,18 @@ function selected(args: Call["args"], all: typeof sections): typeof sections {
   );
 }
 
-function figuresOf({ server, args }: Call, all: typeof sections): Figures {
-  return Object.fromEntries(selected(args, all).map(({ name, fields }) => [name, fields(server)]));
-}
-
 function writeFigures({ reply }: Call, figures: Figures): void {
-  const text = Object.entries(figures)
-    .map(([name, fields]) => {
-      const lines = fields.map(([field, value]) => `${field}:${value}\r\n`);
-      return `# ${name}\r\n${lines.join("")}`;
-    })
-    .join("\r\n");
+  let text = "";
+  for (const [name, fields] of Object.entries(figures)) {
+    text += text === "" ? `# ${name}\r\n` : `\r\n# ${name}\r\n`;
+    for (const field of fields) text += `${field[0]}:${field[1]}\r\n`;
+  }
   reply.verbatim("txt", text);
 }
 
 /** Replies with the sections in `all` that the arguments select. */
-export function writeSections(call: Call, all: typeof sections): void {
-  writeFigures(call, figuresOf(call, all));
+export function writeSections(call: Call, all: readonly Section[]): void {
+  writeFigures(call, figuresOf(call.server, selected(call.args, all)));
 }
 
 export const info = command({
@@ -48,7 +43,7 @@ export const info = command({
   arguments: "section?*",
   countsKeys: (args) => selected(args, sections).some(({ name }) => name === "Keyspace"),
   run: (call) => {
-    const own = figuresOf(call, sections);
+    const own = figuresOf(call.server, selected(call.args, sections));
     const isOfGroup = actsAsOne(call.server) && groupSections.some((name) => name in own);
     if (!isOfGroup || call.isQueued) return writeFigures(call, own);
     return figuresOfGroup(call.server, own).then((all) => writeFigures(call, all));

@@ -7,10 +7,8 @@
 import type { ServerContext } from "../../../context.ts";
 import { defineGroupCall } from "../../../group-calls.ts";
 import type { Field } from "./memory.ts";
-import { sections } from "./sections.ts";
+import { type Figures, figuresOf, sections } from "./sections.ts";
 
-/** Fields by the name of their section. */
-export type Figures = Record<string, Field[]>;
 type Value = Field[1];
 
 export const groupSections = ["Clients", "Stats", "Commandstats", "Errorstats", "Latencystats"];
@@ -28,7 +26,7 @@ const ofLeader = /^(keyspace|expired?|evicted|tracking_total|latency_percentiles
 
 export const infoCall = defineGroupCall("info", (server, names: readonly string[]): Figures => {
   const asked = sections.filter(({ name }) => names.includes(name));
-  return Object.fromEntries(asked.map(({ name, fields }) => [name, fields(server)]));
+  return figuresOf(server, asked);
 });
 
 /** Adds the numbers at the same positions, in values such as `7`, `0.25` and `calls=1,usec=9`. */

@@ -3,23 +3,17 @@
  * @module
  */
 
-import { memoryOf } from "../../../client-info.ts";
 import type { ServerContext } from "../../../context.ts";
+import { Readings } from "./readings.ts";
 
 /** A line of INFO. */
 export type Field = readonly [name: string, value: string | number];
 export type Figure = readonly [name: string, value: number];
 
-function clientBytes(server: ServerContext): number {
-  let bytes = 0;
-  for (const client of server.clients.values()) bytes += memoryOf(client);
-  return bytes;
-}
-
 /** The statistics, named as in MEMORY STATS. */
 export function memoryStats(server: ServerContext): Figure[] {
-  const process = server.host.processStats();
-  const { resident } = server.engine.status();
+  const { process, status, clients } = new Readings(server);
+  const { resident } = status;
   const keys = server.engine.statistics.databases().reduce((sum, { keys: n }) => sum + n, 0);
   const dataBytes = resident.bytes + server.engine.statistics.dataSize().indexBytes;
   const used = process.heapBytes + dataBytes;
@@ -30,7 +24,7 @@ export function memoryStats(server: ServerContext): Figure[] {
     ["startup.allocated", 0],
     ["replication.backlog", 0],
     ["clients.slaves", 0],
-    ["clients.normal", clientBytes(server)],
+    ["clients.normal", clients.bytes],
     ["cluster.links", 0],
     ["aof.buffer", 0],
     ["lua.caches", scripts.memory.scripts],
@@ -96,10 +90,10 @@ function scriptFields(server: ServerContext): Field[] {
   ];
 }
 
-export function memorySection(server: ServerContext): Field[] {
-  const process = server.host.processStats();
+export function memorySection(server: ServerContext, readings: Readings): Field[] {
+  const { status, process, clients } = readings;
   const { rssBytes, heapBytes } = process;
-  const { resident } = server.engine.status();
+  const { resident } = status;
   const data = server.engine.statistics.dataSize();
   const used = heapBytes + resident.bytes + data.indexBytes;
   const reserved = process.heapReservedBytes + resident.bytes + data.indexBytes;
@@ -125,7 +119,7 @@ export function memorySection(server: ServerContext): Field[] {
     ["mem_replication_backlog", 0],
     ["mem_total_replication_buffers", 0],
     ["mem_clients_slaves", 0],
-    ["mem_clients_normal", clientBytes(server)],
+    ["mem_clients_normal", clients.bytes],
     ["mem_cluster_links", 0],
     ["mem_aof_buffer", 0],
     ["mem_allocator", "libc"],

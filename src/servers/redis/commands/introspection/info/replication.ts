@@ -10,10 +10,10 @@ import type { ServerContext } from "../../../context.ts";
 import { reportsMaster } from "../../../identity.ts";
 import { type ClusterNode, isMaster, linkOf, nodesOf } from "../../cluster/cluster/nodes-of.ts";
 import type { Field } from "./memory.ts";
+import type { Readings } from "./readings.ts";
 
-function followerFields(server: ServerContext): Field[] {
+function followerFields(server: ServerContext, appliedIndex: number): Field[] {
   const { master, isUp } = linkOf(server);
-  const { appliedIndex } = server.engine.status();
   return [
     ["role", "slave"],
     ["master_host", master?.host ?? ""],
@@ -56,16 +56,16 @@ function redisReplicaFields(status: RedisReplicasStatus | undefined): Field[] {
   return [["connected_redis_replicas", lines.length], ...lines];
 }
 
-export function replicationSection(server: ServerContext): Field[] {
-  const { runId, engine, replicas, cluster, host } = server;
+export function replicationSection(server: ServerContext, { status }: Readings): Field[] {
+  const { runId, replicas, cluster, host } = server;
   const leads = isMaster(server);
   const nodes = leads ? nodesOf(server, cluster) : [];
-  const { appliedIndex, clusterId, redisReplicas } = engine.status();
+  const { appliedIndex, clusterId, redisReplicas } = status;
   const backlog = redisReplicas?.backlog ?? null;
   const shared = host.sha256(Buffer.from(clusterId)).toString("hex", 0, 20);
   const checksReplicas = replicas.countMin > 0 && replicas.lagMax > 0;
   return [
-    ...(reportsMaster(server) ? masterFields(nodes) : followerFields(server)),
+    ...(reportsMaster(server) ? masterFields(nodes) : followerFields(server, appliedIndex)),
     ["strongroom_leader", Number(leads)],
     ...(checksReplicas ? [["min_slaves_good_slaves", countFollowers(cluster)] as const] : []),
     ...redisReplicaFields(redisReplicas),
