@@ -12,12 +12,8 @@ import { defineCommand } from "../command.ts";
 import { syntaxError } from "../errors.ts";
 import { byteOf } from "./offset.ts";
 import { type GivenRange, type Span, spanOf, unitIsBit } from "./span.ts";
+import { countOnes, onesOf } from "./words.ts";
 
-const onesOf = Uint8Array.from({ length: 256 }, (_, byte) => {
-  let ones = 0;
-  for (let rest = byte; rest > 0; rest >>= 1) ones += rest & 1;
-  return ones;
-});
 const nothing: Span = { first: 0, last: -1 };
 
 interface Parsed extends GivenRange {
@@ -33,32 +29,16 @@ function parse(args: Args): Parsed {
   return { key: args.bytes(0), start, end, bits: args.count === 4 && unitIsBit(args, 3) };
 }
 
-/** Counts four bytes at a time (Hacker's Delight, section 5-1). */
-function onesIn(bytes: Buffer): number {
-  const { length } = bytes;
-  const view = new DataView(bytes.buffer, bytes.byteOffset, length);
-  let ones = 0;
-  let at = 0;
-  for (; at + 4 <= length; at += 4) {
-    const word = view.getInt32(at, true);
-    const pairs = (word - ((word >>> 1) & 0x55555555)) | 0;
-    const fours = (pairs & 0x33333333) + ((pairs >>> 2) & 0x33333333);
-    ones += Math.imul((fours + (fours >>> 4)) & 0x0f0f0f0f, 0x01010101) >>> 24;
-  }
-  for (; at < length; at++) ones += onesOf[bytes[at]];
-  return ones;
-}
-
-function countOnes(value: StringView, { first, last }: Span): number {
+function onesInSpan(value: StringView, { first, last }: Span): number {
   if (first > last) return 0;
   const from = byteOf(first);
   const to = byteOf(last) + 1;
   let ones = 0;
   value.visit(from, to, (piece, offset) => {
-    ones += onesIn(piece);
-    if (offset === from) ones -= onesOf[piece[0] & ~(0xff >> (first % 8)) & 0xff];
+    ones += countOnes(piece);
+    if (offset === from) ones -= onesOf(piece[0] & ~(0xff >> (first % 8)));
     if (offset + piece.length === to)
-      ones -= onesOf[piece[piece.length - 1] & (0x7f >> (last % 8))];
+      ones -= onesOf(piece[piece.length - 1] & (0x7f >> (last % 8)));
   });
   return ones;
 }
@@ -80,6 +60,6 @@ export const bitcount = defineCommand<Parsed>({
     const value = db.string(key);
     const span = start < 0 && end < 0 && start > end ? nothing : spanOf(call, value.length);
     db.budget.pay((Math.max(0, span.last - span.first) / 8) * price.examinedByte);
-    reply.integer(countOnes(value, span));
+    reply.integer(onesInSpan(value, span));
   },
 });

@@ -8,6 +8,7 @@
 import { price } from "../../keyspace/budget.ts";
 import type { StringView } from "../../keyspace/collections.ts";
 import { CommandError } from "../../keyspace/errors.ts";
+import { chunkBytes } from "../../keyspace/pages/chunks.ts";
 import type { Args } from "../args.ts";
 import { defineCommand } from "../command.ts";
 import { syntaxError } from "../errors.ts";
@@ -30,15 +31,21 @@ function parse(args: Args): Parsed {
   return { key: args.bytes(0), bit, start, end: hasEnd ? args.long(3) : -1, bits, hasEnd };
 }
 
-const blockBytes = 1024;
-const blocks = [Buffer.alloc(blockBytes, 0x00), Buffer.alloc(blockBytes, 0xff)];
+const shortestBlock = 128;
+/** Each comparison is a call into Node, so long blocks are tried first. */
+const blockSizes = [chunkBytes, 2048, shortestBlock];
+const blocks = [Buffer.alloc(chunkBytes, 0x00), Buffer.alloc(chunkBytes, 0xff)];
 
 /** Offset of the first byte from `start` on that differs from `skipped`, but at most `last`. */
 function skipBytes(value: Buffer, skipped: 0x00 | 0xff, start: number, last: number): number {
   const block = blocks[skipped & 1];
   let at = start;
-  while (at + blockBytes <= last && block.compare(value, at, at + blockBytes) === 0)
-    at += blockBytes;
+  for (const size of blockSizes)
+    while (last - at >= shortestBlock && value[at] === skipped) {
+      const bytes = Math.min(size, last - at);
+      if (block.compare(value, at, at + bytes, 0, bytes) !== 0) break;
+      at += bytes;
+    }
   while (at < last && value[at] === skipped) at++;
   return at;
 }

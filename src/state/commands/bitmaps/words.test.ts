@@ -1,7 +1,7 @@
 // Goal: operations on words give the same result as on bytes, for every length and alignment.
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { invertBytes, type Merge, mergeBytes } from "./words.ts";
+import { countOnes, invertBytes, type Merge, mergeBytes } from "./words.ts";
 
 const ops: Record<Merge, (a: number, b: number) => number> = {
   and: (a, b) => a & b,
@@ -10,7 +10,7 @@ const ops: Record<Merge, (a: number, b: number) => number> = {
   xor: (a, b) => a ^ b,
 };
 
-test("words: long and short strings are merged and inverted correctly", {
+test("words: long and short strings are counted, merged and inverted correctly", {
   tags: "slow",
 }, async () => {
   const lengths = fc.oneof(fc.nat(300), fc.integer({ min: 16_000, max: 40_000 }));
@@ -19,6 +19,10 @@ test("words: long and short strings are merged and inverted correctly", {
       const bytes = (n: number, add: number): Uint8Array =>
         Uint8Array.from({ length: n }, (_, i) => (Math.imul(i + seed, 2654435761) >>> 13) + add);
       const source = bytes(length + from, 1).subarray(from);
+      const digits = Array.from(source, (byte) => byte.toString(2)).join("");
+      const unaligned = Buffer.from(source.buffer, from);
+      expect(countOnes(unaligned)).toBe(digits.replaceAll("0", "").length);
+      expect(countOnes(Buffer.alloc(length, 0xff))).toBe(8 * length);
       for (const op of ["and", "or", "xor", "clear"] as const) {
         const result = Buffer.from(new ArrayBuffer(length + more));
         result.set(bytes(length + more, 2));
