@@ -14,6 +14,28 @@ const rankMax = 64 - registerBits + 1;
 const int64Range = 2 ** 63;
 /** Number of registers with each value. */
 const counts = new Uint32Array(64);
+/** The same for each byte of a word, so that equal neighbors do not wait for the same counter. */
+const byByte = new Int32Array(4 * 64);
+
+function countRanks(registers: Uint8Array): void {
+  const words = new Int32Array(registers.buffer, registers.byteOffset, registerCount / 4);
+  let zeros = 0;
+  byByte.fill(0);
+  for (let n = 0; n < registerCount / 4; n++) {
+    const four = words[n];
+    if (four === 0) {
+      zeros += 4;
+      continue;
+    }
+    byByte[four & 63]++;
+    byByte[64 + ((four >> 8) & 63)]++;
+    byByte[128 + ((four >> 16) & 63)]++;
+    byByte[192 + ((four >> 24) & 63)]++;
+  }
+  for (let rank = 0; rank < 64; rank++)
+    counts[rank] = byByte[rank] + byByte[64 + rank] + byByte[128 + rank] + byByte[192 + rank];
+  counts[0] += zeros;
+}
 
 function sigma(share: number): number {
   if (share === 1) return Number.POSITIVE_INFINITY;
@@ -48,11 +70,7 @@ function tau(share: number): number {
  *   but a client can write such registers.
  */
 export function estimate(registers: Uint8Array): bigint {
-  counts.fill(0);
-  for (let n = 0; n < registerCount; n++) {
-    const rank = registers[n];
-    counts[rank] = counts[rank] + 1;
-  }
+  countRanks(registers);
   const all = registerCount;
   let sum = all * tau((all - counts[rankMax]) / all);
   for (let rank = rankMax - 1; rank >= 1; rank--) sum = (sum + counts[rank]) * 0.5;

@@ -17,6 +17,7 @@ import { mergeRegisters, raisingUnits } from "./registers.ts";
 import { sketch } from "./sketch.ts";
 
 const registers = new Uint8Array(registerCount);
+const words = new Int32Array(registers.buffer);
 
 /** @returns whether any of the keys has the dense encoding. If so, the result is dense too. */
 function mergeAll(db: Database, keys: readonly Buffer[]): boolean {
@@ -29,6 +30,16 @@ function mergeAll(db: Database, keys: readonly Buffer[]): boolean {
     mergeRegisters(value, value.length, registers);
   }
   return isDense;
+}
+
+/** The numbers of the registers that are not zero, in ascending order. */
+function usedRegisters(): number[] {
+  const used: number[] = [];
+  for (let word = 0; word < registerCount / 4; word++) {
+    if (words[word] === 0) continue;
+    for (let n = 4 * word; n < 4 * word + 4; n++) if (registers[n] > 0) used.push(n);
+  }
+  return used;
 }
 
 export const pfmerge = defineCommand<readonly Buffer[]>({
@@ -54,15 +65,12 @@ export const pfmerge = defineCommand<readonly Buffer[]>({
     const isDense = countingHits(keyspace, () => mergeAll(db, keys));
     const old = hyperLogLogAt(db, target);
     const { hyperLogLogSparse } = keyspace.limits;
-    let raised = 0;
-    if (!isDense) for (const rank of registers) if (rank > 0) raised++;
-    db.budget.pay(raisingUnits(old, raised, hyperLogLogSparse));
+    const raised = isDense ? [] : usedRegisters();
+    db.budget.pay(raisingUnits(old, raised.length, hyperLogLogSparse));
     sketch.open(old, hyperLogLogSparse);
-    if (isDense) sketch.makeDense();
-    for (let n = 0; n < registerCount; n++) {
-      const rank = registers[n];
-      if (rank > 0) sketch.raise(n, rank);
-    }
+    // The destination is among the merged keys, so none of its registers is lowered.
+    if (isDense) sketch.setDense(registers);
+    for (const n of raised) sketch.raise(n, registers[n]);
     sketch.save(db, target, true);
     db.notify("$", "pfadd", target);
     reply.ok();

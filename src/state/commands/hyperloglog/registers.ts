@@ -61,25 +61,41 @@ export function registersOf(value: Uint8Array, end = value.length): Uint8Array {
   return registers;
 }
 
+/** The highest bit of each byte, which no register uses. */
+const guards = 0x8080_8080 | 0;
+
+const viewOf = (bytes: Uint8Array): DataView =>
+  new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+
+/** Merges four registers at a time, and without a branch, which the CPU could not predict. */
 function mergeDense(value: Uint8Array, registers: Uint8Array): void {
-  // Three bytes hold four registers.
-  for (let n = 0, at = headerBytes; n < registerCount; n += 4, at += 3) {
-    const low = value[at] | (value[at + 1] << 8);
-    const four = low | (value[at + 2] << 16);
-    for (let i = 0; i < 4; i++) {
-      const rank = (four >> (6 * i)) & 63;
-      if (rank > registers[n + i]) registers[n + i] = rank;
-    }
+  const packed = viewOf(value);
+  const merged = viewOf(registers);
+  // Three bytes hold four registers. The word starts a byte early, to stay within the value.
+  for (let n = 0, at = headerBytes - 1; n < registerCount; n += 4, at += 3) {
+    const four = packed.getInt32(at, true);
+    const ranks =
+      ((four >> 8) & 0x3f) |
+      ((four >> 6) & 0x3f00) |
+      ((four >> 4) & 0x3f_0000) |
+      ((four >> 2) & 0x3f00_0000);
+    const old = merged.getInt32(n, true);
+    // Each byte keeps its guard if its rank is at least the old one, and then holds the difference.
+    const differences = ((ranks | guards) - old) | 0;
+    const kept = (differences & guards) >>> 7;
+    merged.setInt32(n, (old + (differences & Math.imul(kept, 0x7f))) | 0, true);
   }
 }
 
 /** Writes the dense encoding of the registers after the header. */
 export function packRegisters(registers: Uint8Array, value: Uint8Array): void {
+  const unpacked = viewOf(registers);
+  const packed = viewOf(value);
   for (let n = 0, at = headerBytes; n < registerCount; n += 4, at += 3) {
-    const low = registers[n] | (registers[n + 1] << 6);
-    const four = low | (registers[n + 2] << 12) | (registers[n + 3] << 18);
-    value[at] = four;
-    value[at + 1] = four >> 8;
-    value[at + 2] = four >> 16;
+    const ranks = unpacked.getInt32(n, true);
+    const low = (ranks & 0x3f) | ((ranks >> 2) & 0xfc0);
+    const four = low | ((ranks >> 4) & 0x3_f000) | ((ranks >> 6) & 0xfc_0000);
+    packed.setUint16(at, four, true);
+    packed.setUint8(at + 2, four >> 16);
   }
 }

@@ -10,7 +10,7 @@ import { estimate } from "./estimate.ts";
 import { headerBytes, registerCount } from "./format.ts";
 import { placeOf } from "./murmur.ts";
 import { pfselftest } from "./pfselftest.ts";
-import { registersOf } from "./registers.ts";
+import { mergeRegisters, registersOf } from "./registers.ts";
 import { Sketch } from "./sketch.ts";
 
 /** MurmurHash64A as its author describes it, with integers of any size. */
@@ -41,6 +41,23 @@ test("hyperloglog: register and rank follow from MurmurHash64A", () => {
       rank,
     ]);
   }
+});
+
+test("hyperloglog: a dense merge keeps the greater rank of every pair, in every position", () => {
+  const own = Uint8Array.from({ length: registerCount }, (_, n) => ((n >> 2) + 11 * (n % 4)) & 63);
+  const other = Uint8Array.from(
+    { length: registerCount },
+    (_, n) => ((n >> 8) + 29 * (n % 4)) & 63,
+  );
+  const sketch = new Sketch();
+  sketch.open(null, 0);
+  sketch.makeDense();
+  for (const [n, rank] of own.entries()) sketch.raise(n, rank);
+  const merged = other.slice();
+  mergeRegisters(Buffer.from(sketch.buffer.subarray(0, sketch.length)), sketch.length, merged);
+  expect(merged).toEqual(own.map((rank, n) => Math.max(rank, other[n])));
+  sketch.setDense(merged);
+  expect(registersOf(sketch.buffer, sketch.length)).toEqual(merged);
 });
 
 test("hyperloglog: the sparse encoding keeps every register until it becomes dense", () => {

@@ -78,9 +78,7 @@ export class Sketch {
     if (this.isDense) return;
     unpacked.fill(0);
     mergeRegisters(this.buffer, this.length, unpacked);
-    packRegisters(unpacked, this.buffer);
-    this.buffer[encodingAt] = dense;
-    this.length = denseBytes;
+    this.setDense(unpacked);
   }
 
   /**
@@ -92,6 +90,13 @@ export class Sketch {
     if (rank <= sparseRankMax) return this.raiseSparse(register, rank);
     this.makeDense();
     return this.raiseDense(register, rank);
+  }
+
+  /** Replaces all registers, and makes the encoding dense. */
+  setDense(registers: Uint8Array): void {
+    packRegisters(registers, this.buffer);
+    this.buffer[encodingAt] = dense;
+    this.length = denseBytes;
   }
 
   private raiseDense(register: number, rank: number): boolean {
