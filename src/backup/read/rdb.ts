@@ -81,7 +81,7 @@ export class RdbEncoder {
       this.put([Buffer.of(rdbOpcode.database), encodeLength(number)]);
       let cursor = 0n;
       do {
-        const page = state.read(() => directory.scan(number, cursor, scanKeys, true));
+        const page = state.read(() => directory.scan(number, cursor, scanKeys, true, true));
         for (const key of page.keys)
           if (state.slots[slotOf(key)] === 1 && !state.isErased(key))
             for (const _ of this.key(state, databases.database(number), key)) yield done / total;
@@ -97,11 +97,12 @@ export class RdbEncoder {
   }
 
   private *key(state: ExportedState, db: Database, key: Buffer): Generator<void> {
-    const value = state.read(() => this.valueOf(state, db, key));
+    const [value, expireAt] = state.read(
+      () => [this.valueOf(state, db, key), db.expireAt(key)] as const,
+    );
     if (value === null) return;
     this.keys++;
     this.sink.requireVersion(value.version);
-    const expireAt = state.read(() => db.expireAt(key));
     if (expireAt > 0) {
       const expiry = Buffer.alloc(9, rdbOpcode.expiryMs);
       expiry.writeBigInt64LE(BigInt(expireAt), 1);
@@ -139,19 +140,26 @@ export class RdbEncoder {
 }
 
 const noArgs = new Args();
+/** What the next run of `reading` does. Defining a command for each read would cost more. */
+const pending: (() => void)[] = [];
+const reading = look(() => pending.at(-1)?.());
 
 /** Reads a replica's data at the given time. The engine then evicts whatever was loaded. */
 export function readAt<T>(replica: BackupReplica, timeMs: number, work: () => T): T {
   let outcome = null as { value: T } | { error: unknown } | null;
   // The engine would turn an exception into an error reply.
-  const spec = look(() => {
+  pending.push(() => {
     try {
       outcome = { value: replica.databases.execution.inspect(timeMs, work) };
     } catch (error) {
       outcome = { error };
     }
   });
-  replica.engine.read(spec, 0, noArgs, discardReply);
+  try {
+    replica.engine.read(reading, 0, noArgs, discardReply);
+  } finally {
+    pending.pop();
+  }
   if (outcome === null || "error" in outcome) throw outcome?.error;
   return outcome.value;
 }

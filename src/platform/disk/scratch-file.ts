@@ -5,11 +5,10 @@
  * contents carry their own authentication.
  * @module
  */
-import { createCipheriv } from "node:crypto";
 import type { DiskFile, Random } from "../../base/ports.ts";
+import { type CounterMode, counterBytes } from "./counter-mode.ts";
 
 const sectorBytes = 4096;
-const counterBytes = 16;
 const payloadBytes = sectorBytes - counterBytes;
 /** A whole sector, so that sectors coincide with pages, and a kill cannot tear them. */
 export const headerBytes = sectorBytes;
@@ -34,28 +33,54 @@ function storedRange(position: number, length: number): [number, number] {
 }
 
 /** Encrypts contents into sectors. Their counters are random, unless `first` gives the first. */
-export function toSectors(key: Buffer, random: Random, data: Uint8Array, first?: Buffer): Buffer {
-  const parts: Buffer[] = [];
+export function toSectors(
+  cipher: CounterMode,
+  random: Random,
+  data: Uint8Array,
+  first?: Buffer,
+): Buffer {
+  const stored = Buffer.alloc(storedBytes(data.length) - headerBytes);
   const counters = random.public(Math.ceil(data.length / payloadBytes) * counterBytes);
   first?.copy(counters);
-  for (let at = 0; at < data.length; at += payloadBytes) {
-    const counterAt = (at / payloadBytes) * counterBytes;
-    const counter = counters.subarray(counterAt, counterAt + counterBytes);
-    const cipher = createCipheriv("aes-256-ctr", key, counter);
-    parts.push(counter, cipher.update(data.subarray(at, at + payloadBytes)));
+  for (let n = 0; n * payloadBytes < data.length; n++) {
+    const counter = counters.subarray(n * counterBytes, (n + 1) * counterBytes);
+    const sector = stored.subarray(n * sectorBytes, (n + 1) * sectorBytes);
+    sector.set(counter);
+    sector.set(data.subarray(n * payloadBytes, (n + 1) * payloadBytes), counterBytes);
+    cipher.apply(counter, 0, sector.subarray(counterBytes));
   }
-  return Buffer.concat(parts);
+  return stored;
+}
+
+/**
+ * Decrypts consecutive sectors into `target`, except for the first `skipped` bytes of contents.
+ * @returns the number of decrypted bytes.
+ */
+function decrypt(cipher: CounterMode, stored: Buffer, skipped: number, target: Uint8Array): number {
+  let done = 0;
+  for (let at = 0; at < stored.length; at += sectorBytes) {
+    const offset = at === 0 ? skipped : 0;
+    const part = stored.subarray(at + counterBytes + offset, at + sectorBytes);
+    if (part.length === 0) break;
+    target.set(part, done);
+    const counter = stored.subarray(at, at + counterBytes);
+    cipher.apply(counter, offset, target.subarray(done, done + part.length));
+    done += part.length;
+  }
+  return done;
 }
 
 /** Decrypts consecutive sectors. */
-export function fromSectors(key: Buffer, stored: Buffer): Buffer {
-  const parts: Buffer[] = [];
-  for (let at = 0; at + counterBytes < stored.length; at += sectorBytes) {
-    const cipher = createCipheriv("aes-256-ctr", key, stored.subarray(at, at + counterBytes));
-    parts.push(cipher.update(stored.subarray(at + counterBytes, at + sectorBytes)));
-  }
-  return Buffer.concat(parts);
+export function fromSectors(cipher: CounterMode, stored: Buffer): Buffer {
+  const contents = Buffer.alloc(contentBytes(headerBytes + stored.length));
+  decrypt(cipher, stored, 0, contents);
+  return contents;
 }
+
+/** Short reads share one buffer, because allocating it would cost as much as the read. */
+const shared = Buffer.alloc(16 * sectorBytes);
+const bufferOf = (length: number): Buffer =>
+  length <= shared.length ? shared.subarray(0, length) : Buffer.alloc(length);
 
 /** Other threads may read the file while it grows, but not while it is overwritten. */
 export class ScratchFile implements DiskFile {
@@ -63,36 +88,31 @@ export class ScratchFile implements DiskFile {
   readonly direct = false;
   readonly fd = -1;
   readonly #file: DiskFile;
-  readonly #key: Buffer;
+  readonly #cipher: CounterMode;
   readonly #random: Random;
   /** Where the last write ended, and the counter whose key stream is unused from there on. */
   #tail: { end: number; counter: Buffer } | null = null;
 
-  /** Takes ownership of the key. */
-  constructor(file: DiskFile, key: Buffer, random: Random) {
+  /** Takes ownership of the cipher. */
+  constructor(file: DiskFile, cipher: CounterMode, random: Random) {
     this.path = file.path;
     this.#file = file;
-    this.#key = key;
+    this.#cipher = cipher;
     this.#random = random;
-  }
-
-  #decryptInto(target: Uint8Array, position: number, stored: Buffer): number {
-    const contents = fromSectors(this.#key, stored).subarray(position % payloadBytes);
-    target.set(contents);
-    return contents.length;
   }
 
   read(target: Uint8Array, position: number): number {
     const [start, length] = storedRange(position, target.length);
-    const stored = Buffer.alloc(length);
-    return this.#decryptInto(target, position, stored.subarray(0, this.#file.read(stored, start)));
+    const stored = bufferOf(length);
+    const found = stored.subarray(0, this.#file.read(stored, start));
+    return decrypt(this.#cipher, found, position % payloadBytes, target);
   }
 
   readCached(target: Uint8Array, position: number): boolean {
     const [start, length] = storedRange(position, target.length);
-    const stored = Buffer.alloc(length);
+    const stored = bufferOf(length);
     if (!this.#file.readCached(stored, start)) return false;
-    this.#decryptInto(target, position, stored);
+    decrypt(this.#cipher, stored, position % payloadBytes, target);
     return true;
   }
 
@@ -116,7 +136,7 @@ export class ScratchFile implements DiskFile {
     if (dataEnd < end) this.read(contents.subarray(dataEnd - start), dataEnd);
     contents.set(data, position - start);
     const tail = start < changedFrom && this.#tail?.end === changedFrom ? this.#tail : null;
-    const stored = toSectors(this.#key, this.#random, contents, tail?.counter);
+    const stored = toSectors(this.#cipher, this.#random, contents, tail?.counter);
     const last = stored.length - (stored.length % sectorBytes);
     this.#tail = { end, counter: Buffer.from(stored.subarray(last, last + counterBytes)) };
     this.#file.write(stored, storedBytes(start));
@@ -150,7 +170,7 @@ export class ScratchFile implements DiskFile {
   }
 
   close(): void {
-    this.#key.fill(0);
+    this.#cipher[Symbol.dispose]();
     this.#file.close();
   }
 }

@@ -3,6 +3,7 @@
 import { expect, test } from "vitest";
 import { systemRandom } from "../crypto/random.ts";
 import { MemoryDisk } from "../testing/memory-disk.ts";
+import { CounterMode } from "./counter-mode.ts";
 import { ScratchDisk } from "./scratch.ts";
 import { fromSectors, headerBytes } from "./scratch-file.ts";
 import { diskSuite } from "./suite.ts";
@@ -77,10 +78,10 @@ test("scratch: the header of a file does not contain its key", () => {
   const text = Buffer.from("a wrapped data key");
   scratchOn(inner).replaceFile("/space/a", text);
   const stored = inner.readFile("/space/a");
-  for (let at = 0; at + 32 <= headerBytes; at += 16)
-    expect(fromSectors(stored.subarray(at, at + 32), stored.subarray(headerBytes))).not.toEqual(
-      text,
-    );
+  for (let at = 0; at + 32 <= headerBytes; at += 16) {
+    using cipher = new CounterMode(Buffer.from(stored.subarray(at, at + 32)));
+    expect(fromSectors(cipher, stored.subarray(headerBytes))).not.toEqual(text);
+  }
 });
 
 test("scratch: an append leaves alone the bytes that another thread may be reading", () => {

@@ -12,6 +12,7 @@ import { resolve } from "node:path";
 import { assert } from "../../base/assert.ts";
 import { labels } from "../../base/labels.ts";
 import type { Disk, DiskFile, FileStatus, OpenOptions, Random } from "../../base/ports.ts";
+import { CounterMode } from "./counter-mode.ts";
 import { readEach } from "./read-many.ts";
 import { contentBytes, fromSectors, headerBytes, ScratchFile, toSectors } from "./scratch-file.ts";
 
@@ -72,18 +73,15 @@ export class ScratchDisk implements Disk, Disposable {
     return this.#headerFor(this.#random.public(saltBytes));
   }
 
-  #withKey(header: Buffer, use: (key: Buffer) => Buffer): Buffer {
-    const key = this.#derive("file", header);
-    const result = use(key);
-    key.fill(0);
-    return result;
+  #cipherOf(header: Buffer): CounterMode {
+    return new CounterMode(this.#derive("file", header));
   }
 
   #stored(path: string, data: Uint8Array): Uint8Array {
     if (!this.#covers(path)) return data;
     const header = this.#newHeader();
-    const sectors = this.#withKey(header, (key) => toSectors(key, this.#random, data));
-    return Buffer.concat([header, sectors]);
+    using cipher = this.#cipherOf(header);
+    return Buffer.concat([header, toSectors(cipher, this.#random, data)]);
   }
 
   /** False for a file that was written under another key. */
@@ -102,7 +100,7 @@ export class ScratchDisk implements Disk, Disposable {
     const file = this.#disk.open(path, { ...options, direct: false });
     try {
       if (options.mode !== "read" && file.size() === 0) file.write(this.#newHeader(), 0);
-      return new ScratchFile(file, this.#derive("file", headerOf(file)), this.#random);
+      return new ScratchFile(file, this.#cipherOf(headerOf(file)), this.#random);
     } catch (error) {
       file.close();
       throw error;
@@ -118,7 +116,8 @@ export class ScratchDisk implements Disk, Disposable {
   readFile(path: string): Buffer {
     const stored = this.#disk.readFile(path);
     if (!this.#covers(path)) return stored;
-    return this.#withKey(stored, (key) => fromSectors(key, stored.subarray(headerBytes)));
+    using cipher = this.#cipherOf(stored);
+    return fromSectors(cipher, stored.subarray(headerBytes));
   }
 
   replaceFile(path: string, data: Uint8Array): void {

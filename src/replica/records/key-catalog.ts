@@ -47,6 +47,8 @@ const quickCountEntries = 1 << 20;
 const stepMarks = 8192;
 /** Keys that one step of `unexpired` visits. */
 const stepKeys = 10_000;
+/** The longest record that a scan keeps in the cache. This bounds the memory of one page. */
+const keptBytesMax = 8192;
 
 /** `flushing` returns the ids of the entries in the current flush. */
 type Flushing = { readonly flushing: Int32Array };
@@ -274,6 +276,7 @@ export class NodeKeyCatalog implements KeyCatalog {
     cursor: bigint,
     count: number,
     isStrict = false,
+    keeps = false,
     skipped?: (physical: Buffer) => void,
   ): ScanPage {
     this.resolve();
@@ -291,7 +294,7 @@ export class NodeKeyCatalog implements KeyCatalog {
       if (end !== 0) return;
       last = place;
       if (isStrict && this.isAliveByIndex(physical) === false) return;
-      const name = this.readableName(keyspace, physical, isStrict, skipped);
+      const name = this.readableName(keyspace, physical, isStrict, skipped, keeps);
       this.charge(nameUnits + (name?.length ?? 0) / 2);
       if (name === null) return;
       keys.push(name);
@@ -303,7 +306,7 @@ export class NodeKeyCatalog implements KeyCatalog {
   checkedScan(database: number, cursor: bigint, count: number): ScanPage {
     let keys: Buffer[] = [];
     const next = this.checking(cursor, (position, skipped) => {
-      const page = this.scan(database, position, count, false, skipped);
+      const page = this.scan(database, position, count, false, false, skipped);
       keys = page.keys;
       return page.cursor;
     });
@@ -414,11 +417,12 @@ export class NodeKeyCatalog implements KeyCatalog {
     physical: Buffer,
     isStrict = false,
     skipped?: (physical: Buffer) => void,
+    keeps = false,
   ): Buffer | null {
     const id = isStrict ? 0 : this.inMemory.find(this.data.resident.entries, physical);
     if (id !== 0) return this.liveName(id, this.data.nowMs);
     try {
-      return this.nameOf(keyspace, physical);
+      return this.nameOf(keyspace, physical, keeps);
     } catch (error) {
       const isNoted = isStrongroomError(error, "STORE_RECORD_COLD");
       if (isNoted && !this.deps.store.fetcher.isFull) return null;
@@ -429,7 +433,7 @@ export class NodeKeyCatalog implements KeyCatalog {
   }
 
   /** Returns a copy of the key's name, or null if the key was deleted or has expired. */
-  private nameOf(keyspace: number, physical: Buffer): Buffer | null {
+  private nameOf(keyspace: number, physical: Buffer, keeps = false): Buffer | null {
     const { resident, nowMs } = this.data;
     const { entries } = resident;
     const marked = this.marks.find(entries, physical);
@@ -441,6 +445,7 @@ export class NodeKeyCatalog implements KeyCatalog {
     const id = entries.find(hash, keyspace, buffer, keyStart, valueStart);
     if (id !== 0) return this.liveName(id, nowMs);
     if (root.expireAt !== 0 && resident.hasPassed(root.expireAt, nowMs)) return null;
+    if (keeps && root.valueEnd - keyStart <= keptBytesMax) resident.adopt(root);
     this.expireAt = root.expireAt;
     return copyOfName(buffer, keyStart, valueStart);
   }

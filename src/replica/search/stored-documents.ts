@@ -135,7 +135,7 @@ export class StoredDocuments implements DocumentReader {
     const { databases, catalog, machine } = this.deps;
     const skipped: string[] = [];
     const skip = (physical: Buffer) => skipped.push(physical.toString("latin1", 0, physicalBytes));
-    const scan = (): ScanPage => catalog.scan(0, cursor, count, false, skip);
+    const scan = (): ScanPage => catalog.scan(0, cursor, count, false, false, skip);
     const page = databases.execution.inspect(machine.timeMs, scan);
     this.requireFetched();
     return { ...page, skipped };

@@ -233,8 +233,15 @@ export interface KeyCatalog {
   /**
    * Visits at least `count` slots, or fewer at the end. Expired keys are skipped, and so are
    * corrupted records unless `isStrict` is set.
+   * @param keeps - The caller reads the keys next, so short records stay in the cache.
    */
-  scan(database: number, cursor: bigint, count: number, isStrict?: boolean): ScanPage;
+  scan(
+    database: number,
+    cursor: bigint,
+    count: number,
+    isStrict?: boolean,
+    keeps?: boolean,
+  ): ScanPage;
   /**
    * Like `scan`, for a client. After a corrupted record, the cursors exceed 2^32.
    * @throws CommandError in place of the last page, if an earlier one has skipped such a record.
