@@ -20,7 +20,6 @@ import {
   mainLoads,
   newsChannel,
 } from "./application-loads.ts";
-import type { CompareOptions } from "./compare.ts";
 import {
   clientOptions,
   type Deployment,
@@ -34,6 +33,7 @@ import {
 import { latenciesAt } from "./fixed-rate.ts";
 import { runJobs } from "./jobs.ts";
 import { clients, fill } from "./load.ts";
+import type { CompareOptions } from "./servers.ts";
 import { condaProgram } from "./servers.ts";
 import { geometricMean, median, quantile } from "./statistics.ts";
 

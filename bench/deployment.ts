@@ -22,6 +22,7 @@ import {
 } from "./servers.ts";
 
 export const login = { username: "app", password: "benchmark" };
+export const loginRules = `on >${login.password} ~app:* &app:* +@all -@dangerous +info`.split(" ");
 const host = "127.0.0.1";
 const electionAttempts = 300;
 
@@ -90,6 +91,16 @@ export async function timed({ primary, processes }: Deployment, run: () => Promi
   };
 }
 
+/** Creates a self-signed certificate. @returns the paths of its files. */
+export function makeCertificate(folder: string): { certificate: string; key: string } {
+  const certificate = join(folder, "tls.crt");
+  const key = join(folder, "tls.key");
+  const request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bench";
+  const files = ["-keyout", key, "-out", certificate];
+  execFileSync("openssl", [...request.split(" "), ...files], { stdio: "pipe" });
+  return { certificate, key };
+}
+
 /** The deployments of one comparison, which share a folder and a certificate. */
 class Deployments {
   readonly all: Deployment[] = [];
@@ -103,11 +114,7 @@ class Deployments {
   constructor(folder: string, nodeCount: number) {
     this.folder = folder;
     this.nodeCount = nodeCount;
-    this.certificate = join(folder, "tls.crt");
-    this.key = join(folder, "tls.key");
-    const request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bench";
-    const files = ["-keyout", this.key, "-out", this.certificate];
-    execFileSync("openssl", [...request.split(" "), ...files], { stdio: "pipe" });
+    ({ certificate: this.certificate, key: this.key } = makeCertificate(folder));
   }
 
   /** @param checkout - A built checkout, or undefined for this one. */
@@ -167,8 +174,7 @@ class Deployments {
     const etcdUrls = etcd.map(urlOf);
     const ports = portsOf(primary);
     this.all.push({ name, primary, ...ports, admin, follower, processes, etcdUrls, needsWait });
-    const rules = ["on", `>${login.password}`, "~app:*", "&app:*", "+@all", "-@dangerous", "+info"];
-    await admin.call("ACL", "SETUSER", login.username, ...rules);
+    await admin.call("ACL", "SETUSER", login.username, ...loginRules);
     await admin.call("SCRIPT", "LOAD", storedScript);
   }
 }

@@ -3,11 +3,13 @@
  * reads keys with a Zipf distribution, and writes each key that it misses.
  * @module
  */
+import { mkdtempSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { Redis } from "ioredis";
-import { makeServers } from "./servers.ts";
+import { closeAll, condaProgram, makeOurs, makeRedis } from "./servers.ts";
 
 /** `npm run test:setup` installs it. */
-const redis8 = new URL("../.conda/redis-server/bin/redis-server", import.meta.url).pathname;
 const names = 200_000;
 const requests = 600_000;
 const pipelined = 100;
@@ -52,7 +54,9 @@ async function limitTo(redis: Redis, count: number): Promise<void> {
 }
 
 export async function run(): Promise<void> {
-  const { ours, everysec: peer, close } = await makeServers([], redis8);
+  const folder = mkdtempSync(join(tmpdir(), "strongroom-bench-"));
+  const ours = await makeOurs("strongroom", folder);
+  const peer = await makeRedis("Redis", folder, "everysec", condaProgram("redis-server"));
   for (const server of [ours, peer]) await server.start();
   const clients = [ours, peer].map(({ port }) => new Redis({ port, enableAutoPipelining: true }));
   const [own, redis] = clients;
@@ -71,6 +75,6 @@ export async function run(): Promise<void> {
       }
   } finally {
     for (const client of clients) client.disconnect();
-    await close();
+    await closeAll([ours, peer], folder);
   }
 }

@@ -12,8 +12,8 @@ import { EtcdChannel } from "../src/storage/log/etcd/client/channel.ts";
 import { atMember, statusOf } from "../src/storage/log/etcd/client/maintenance.ts";
 import { MessageWriter } from "../src/storage/log/etcd/client/protobuf.ts";
 import { type Command, unlock } from "./application-loads.ts";
-import type { CompareOptions } from "./compare.ts";
 import { type Deployment, fillCache, infoOf, timed, withDeployments } from "./deployment.ts";
+import type { CompareOptions } from "./servers.ts";
 import { median } from "./statistics.ts";
 
 interface ConnectionLoad {

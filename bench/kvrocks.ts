@@ -12,8 +12,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
-import type { CompareOptions } from "./compare.ts";
 import { benchmarkFor, clients, keyName, type Load } from "./load.ts";
+import type { CompareOptions } from "./servers.ts";
 import {
   ChildServer,
   closeAll,

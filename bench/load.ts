@@ -20,12 +20,6 @@ export interface Load {
   readonly command: readonly string[];
   readonly pipeline: number;
   readonly requests: number;
-  /** A command that runs `times` times first. */
-  readonly before?: { readonly command: readonly string[]; readonly times: number };
-  /** The load removes what `before` has added, so each measurement needs it again. */
-  readonly consumes?: true;
-  /** Further options of the client. */
-  readonly options?: readonly string[];
 }
 
 /**
@@ -86,10 +80,9 @@ export function fill(
 }
 
 /** Returns the arguments for redis-benchmark. */
-export function benchmarkArgs(port: number, load: Load, keys: number, requests: number): string[] {
+function benchmarkArgs(port: number, load: Load, keys: number, requests: number): string[] {
   const shape = ["-d", valueBytes, "-c", clients, "-r", keys, "-n", requests, "-P", load.pipeline];
-  const rest = [...(load.options ?? []), ...load.command];
-  return ["-h", "127.0.0.1", "-p", String(port), ...shape.map(String), ...rest];
+  return ["-h", "127.0.0.1", "-p", String(port), ...shape.map(String), ...load.command];
 }
 
 export interface Measured {
@@ -108,13 +101,6 @@ export function benchmarkFor(port: number, load: Load, keys: number, seconds: nu
   const args = benchmarkArgs(port, load, keys, seconds);
   const program = condaProgram("valkey-server", "valkey-benchmark");
   return measure(program, args.with(args.indexOf("-n"), "--duration"));
-}
-
-/** Runs the command that a load needs first. */
-export async function prepare(port: number, { before }: Load, keys: number): Promise<void> {
-  if (before === undefined) return;
-  const { command, times } = before;
-  await benchmark(port, { name: "", command, pipeline: 16, requests: times }, keys);
 }
 
 async function measure(program: string, args: readonly string[]): Promise<Measured> {

@@ -4,75 +4,22 @@
  * @module
  */
 import { writeFileSync } from "node:fs";
+import { resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { applicationKeys } from "./application-loads.ts";
 import { compareApplications } from "./applications.ts";
 import { chart, type Panel } from "./chart.ts";
-import { type CompareOptions, compareCommon, profiles } from "./compare.ts";
 import { compareFewClients } from "./few-clients.ts";
-import { fill, type Load, loads } from "./load.ts";
-import { makeServers } from "./servers.ts";
+import { measureInterfaces } from "./interfaces.ts";
+import { lockstep } from "./lockstep.ts";
+import type { CompareOptions } from "./servers.ts";
 import { compareSize, sizeSteps } from "./size.ts";
-import { comparison, takeTurns } from "./turns.ts";
-
-function print(line: string): void {
-  process.stdout.write(`${line}\n`);
-}
-
-const rate = (n: number): string => `${Math.round(n).toLocaleString("en")}/s`;
-
-/**
- * In each round, starts and fills the servers one after another, then alternates between them for
- * each load.
- */
-async function inTurns(
-  keys: number,
-  rounds: number,
-  seconds: number,
-  beside: readonly string[],
-  chosen: readonly Load[],
-): Promise<void> {
-  const data = `${keys.toLocaleString("en")} keys of 1 KiB`;
-  print(`\n${data}, 50 clients, in turns, ${rounds} rounds`);
-  // Per load: the requests per second of each turn, by server name.
-  const turns = chosen.map(() => new Map<string, number[]>());
-  for (let round = 0; round < rounds; round++) {
-    const { ours, redis, others, close } = await makeServers(beside, undefined, options.cacheBytes);
-    try {
-      const servers = [ours, redis, ...others];
-      const shift = round % servers.length;
-      const order = [...servers.slice(shift), ...servers.slice(0, shift)];
-      for (const server of order) {
-        await server.start();
-        await fill(server.port, keys);
-      }
-      for (const [n, load] of chosen.entries()) {
-        for (const server of order) await server.quiet();
-        const taken = await takeTurns(order, load, keys, seconds / rounds);
-        for (const [at, { name }] of order.entries()) {
-          const before = turns[n]?.get(name) ?? [];
-          turns[n]?.set(name, [...before, ...taken[at]]);
-        }
-        if (round === rounds - 1) printTurns(load, turns[n] ?? new Map());
-      }
-    } finally {
-      await close();
-    }
-  }
-}
-
-/** @param turns - Requests per second of each turn, by server name. */
-function printTurns(load: Load, turns: ReadonlyMap<string, readonly number[]>): void {
-  const ours = turns.get("strongroom") ?? [];
-  for (const [name, theirs] of turns) {
-    const { ratio, low, high, rate: each } = comparison(ours, theirs);
-    if (name === "strongroom") print(`  ${load.name.padEnd(10)} ${rate(each)}`);
-    else print(`    ${ratio.toFixed(3)} (${low.toFixed(3)} to ${high.toFixed(3)}) of ${name}`);
-  }
-}
+import { sweep } from "./sweep.ts";
+import { sizes } from "./sweep-data.ts";
 
 const { values } = parseArgs({
   options: {
-    keys: { type: "string", multiple: true, default: ["1000000"] },
+    keys: { type: "string", multiple: true },
     "value-bytes": { type: "string", multiple: true, default: ["300"] },
     port: { type: "string", default: "9300" },
     rounds: { type: "string", default: "3" },
@@ -84,9 +31,15 @@ const { values } = parseArgs({
     together: { type: "boolean", default: false },
     "leader-only": { type: "boolean", default: false },
     audited: { type: "boolean", default: false },
-    appendfsync: { type: "string", default: "always" },
     "cache-bytes": { type: "string" },
-    profile: { type: "string" },
+    pipeline: { type: "string", default: "1" },
+    slices: { type: "string", default: "15" },
+    "sync-us": { type: "string", default: "0" },
+    plain: { type: "boolean", default: false },
+    production: { type: "boolean", default: false },
+    free: { type: "boolean", default: false },
+    mean: { type: "boolean", default: false },
+    size: { type: "string" },
     chart: { type: "string" },
     texts: { type: "string" },
     documents: { type: "string", multiple: true },
@@ -95,17 +48,39 @@ const { values } = parseArgs({
     load: { type: "string", multiple: true, default: [] },
   },
 });
+const beside = values.beside.map((checkout) => resolve(checkout));
+const keyCounts = values.keys ?? ["1000000"];
 const options: CompareOptions = {
   rounds: Number(values.rounds),
   seconds: Number(values.seconds ?? 3),
   names: values.load,
-  profiles: profiles.filter((name) => name === (values.profile ?? name)),
-  beside: values.beside,
-  fsync: values.appendfsync,
-  cacheBytes: values["cache-bytes"],
+  beside,
 };
-if (options.profiles.length === 0) throw new Error(`--profile must be ${profiles.join(" or ")}`);
+const patterns = values.load.map((text) => text.toLowerCase());
+const selection = {
+  beside,
+  sizes: sizes.filter(({ name }) => name === (values.size ?? name)),
+  isChosen: (title: string): boolean =>
+    patterns.length === 0 || patterns.some((pattern) => title.toLowerCase().includes(pattern)),
+};
+if (selection.sizes.length === 0) throw new Error("--size must be small or large");
 const parts: Record<string, () => Promise<unknown> | unknown> = {
+  lockstep: () =>
+    lockstep({
+      beside,
+      names: values.load,
+      keys: Number(values.keys?.[0] ?? applicationKeys),
+      pipeline: Number(values.pipeline),
+      slices: Number(values.slices),
+      hasTls: !values.plain,
+      isProduction: values.production,
+      isFree: values.free,
+      isMean: values.mean,
+      syncUs: Number(values["sync-us"]),
+      cacheBytes: values["cache-bytes"],
+    }),
+  sweep: () => sweep(selection),
+  interfaces: () => measureInterfaces({ ...selection, rounds: options.rounds }),
   applications: async () => {
     const own = {
       seconds: Number(values.seconds ?? 1),
@@ -126,22 +101,16 @@ const parts: Record<string, () => Promise<unknown> | unknown> = {
     for (const nodes of values.nodes)
       await compareFewClients(Number(nodes), { ...options, seconds });
   },
-  common: () => compareCommon(options),
 };
-if (values.only === "turns") {
-  const { rounds, seconds = 60, beside, load } = values;
-  const chosen = load.length === 0 ? loads : loads.filter(({ name }) => load.includes(name));
-  for (const keys of values.keys)
-    await inTurns(Number(keys), Number(rounds), Number(seconds), beside, chosen);
-} else if (values.only === "size")
-  for (const keys of values.keys)
+if (values.only === "size")
+  for (const keys of keyCounts)
     for (const valueBytes of values["value-bytes"])
       await compareSize({
         keys: Number(keys),
         valueBytes: Number(valueBytes),
         cacheBytes: values["cache-bytes"] ?? "256mb",
         steps: values.load.length > 0 ? values.load : sizeSteps,
-        beside: values.beside,
+        beside,
         hasValkey: !values["without-redis"],
         port: Number(values.port),
       });
@@ -150,16 +119,13 @@ else if (values.only === "scale")
 else if (values.only === "backup")
   await (await import("./backup.ts")).run(Number(values.megabytes), Number(values.rounds));
 else if (values.only === "standby")
-  await (await import("./standby.ts")).run(Number(values.keys[0]), Number(values.seconds ?? 600));
-else if (values.only === "big-keys")
-  await (await import("./big-keys.ts")).run(options.rounds, values.load);
+  await (await import("./standby.ts")).run(Number(keyCounts[0]), Number(values.seconds ?? 600));
 else if (values.only === "queues")
   await (await import("./queues.ts")).run(options.rounds, Number(values.seconds ?? 2));
-else if (values.only === "bloom")
-  await (await import("./bloom.ts")).run(options.rounds, values.beside);
+else if (values.only === "bloom") await (await import("./bloom.ts")).run(beside);
 else if (values.only === "eviction") await (await import("./eviction.ts")).run();
 else if (values.only === "kvrocks")
-  await (await import("./kvrocks.ts")).compareKvrocks(Number(values.keys[0]), options);
+  await (await import("./kvrocks.ts")).compareKvrocks(Number(keyCounts[0]), options);
 else if (values.only === "recall") {
   if (values.texts === undefined) throw new Error("--texts must name a file with a text per line");
   const counts = values.documents?.map(Number) ?? [10_001, 30_000, 100_000];
@@ -168,6 +134,8 @@ else if (values.only === "recall") {
   const { measureQueries } = await import("./search.ts");
   for (const count of values.documents ?? [100_000, 1_000_000])
     await measureQueries(Number(count), !values["without-redis"]);
-} else if (values.only === undefined) for (const run of Object.values(parts)) await run();
-else if (values.only in parts) await parts[values.only]();
+} else if (values.only === undefined) {
+  if (values.load.length > 0) throw new Error("--load needs --only, which selects its benchmark");
+  for (const run of Object.values(parts)) await run();
+} else if (values.only in parts) await parts[values.only]();
 else throw new Error(`there is no benchmark named ${values.only}; bench/README.md lists them`);

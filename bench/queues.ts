@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { benchmarkFor, fill, loads, type Measured, valueBytes } from "./load.ts";
 import { closeAll, freePort, makeElasticMq, makeOurs, programIn, type Server } from "./servers.ts";
-import { SqsClient, type SqsTarget } from "./sqs-client.ts";
+import { cycle, SqsClient, type SqsTarget } from "./sqs-client.ts";
 import { median } from "./statistics.ts";
 
 const clients = 50;
@@ -28,24 +28,6 @@ interface Rival extends SqsTarget {
   readonly server: Server;
 }
 
-/** Sends a batch, receives one, and deletes it. @returns the number of deleted messages. */
-async function cycle(client: SqsClient, QueueUrl: unknown, batch: number): Promise<number> {
-  const write = (action: string, all: readonly object[]) =>
-    batch === 1
-      ? client.call(action, { QueueUrl, ...all[0] })
-      : client.call(`${action}Batch`, {
-          QueueUrl,
-          Entries: all.map((one, n) => ({ Id: `${n}`, ...one })),
-        });
-  await write("SendMessage", Array(batch).fill({ MessageBody }));
-  const input = { QueueUrl, MaxNumberOfMessages: batch };
-  const { Messages = [] } = await client.call("ReceiveMessage", input);
-  if (Messages.some(({ Body }) => Body !== MessageBody)) throw new Error("a body has changed");
-  const receipts = Messages.map(({ ReceiptHandle }) => ({ ReceiptHandle }));
-  if (receipts.length > 0) await write("DeleteMessage", receipts);
-  return receipts.length;
-}
-
 /** Keeps the port busy until `end`. @returns messages per second, and per second of CPU. */
 async function load(rival: Rival, batch: number, end: Promise<unknown>) {
   let isOver = false;
@@ -56,7 +38,7 @@ async function load(rival: Rival, batch: number, end: Promise<unknown>) {
     using client = new SqsClient(rival);
     const { QueueUrl } = await client.call("CreateQueue", { QueueName: "bench" });
     while (!isOver) {
-      const count = await cycle(client, QueueUrl, batch);
+      const count = await cycle(client, QueueUrl, batch, MessageBody);
       messages += count;
     }
   };

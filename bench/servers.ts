@@ -15,13 +15,12 @@ import {
   writeFileSync,
 } from "node:fs";
 import { connect, createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { EtcdMembers } from "../scripts/cluster/etcd.ts";
 
 /** This checkout. */
-const root = new URL("..", import.meta.url).pathname;
+export const root = new URL("..", import.meta.url).pathname;
 const healthRequest = "GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n";
 
 /** A server that uses at most this share of a CPU has no background work. */
@@ -31,11 +30,13 @@ const quietLooks = 6;
 const lookMs = 250;
 const quietLooksMax = 240;
 /** proc_pid_stat(5): unit of CPU times, the same on every machine that Node supports. */
-const ticksPerSecond = 100;
+export const ticksPerSecond = 100;
 
 export interface Server {
   readonly name: string;
   readonly port: number;
+  /** Valid while it runs. */
+  readonly pid: number;
   start(): Promise<number>;
   /** Shuts the server down cleanly. */
   stop(): Promise<void>;
@@ -104,6 +105,8 @@ export class ChildServer implements Server {
   readonly port: number;
   probe = "PING\r\n";
   readyMsMax = 120_000;
+  /** Words before the command, such as `taskset 1`. They must not create another process. */
+  launcher: readonly string[] = [];
   private readonly command: readonly string[];
   private child: ChildProcess | null = null;
 
@@ -113,9 +116,13 @@ export class ChildServer implements Server {
     this.command = command;
   }
 
+  get pid(): number {
+    return this.child?.pid ?? -1;
+  }
+
   /** @returns Milliseconds from the creation of the process to its first PONG. */
   async start(): Promise<number> {
-    const [program = "", ...rest] = this.command;
+    const [program = "", ...rest] = [...this.launcher, ...this.command];
     const begin = performance.now();
     this.child = spawn(program, rest, { stdio: ["ignore", "ignore", "inherit"] });
     while (!(await answers(this.port, this.probe))) {
@@ -140,7 +147,7 @@ export class ChildServer implements Server {
   }
 
   cpuSeconds(): number {
-    return cpuSeconds(this.child?.pid ?? -1);
+    return cpuSeconds(this.pid);
   }
 
   mainThreadMs(): number {
@@ -204,7 +211,7 @@ export async function makeOurs(
   checkout = root,
   flags: readonly string[] = [],
   kekBytes = randomBytes(32),
-): Promise<Server> {
+): Promise<ChildServer> {
   const kek = join(folder, "kek");
   writeFileSync(kek, kekBytes, { mode: 0o600 });
   const port = await freePort();
@@ -214,6 +221,24 @@ export async function makeOurs(
     ...["--port", String(port), "--bind", "127.0.0.1", "--data-dir", join(folder, "data")],
     ...["--kek", `file:${kek}`, "--log-level", "error"],
   ]);
+}
+
+/**
+ * Creates a node of this checkout, and one of each other checkout. Does not start them.
+ * @param flagsOf - Receives the folder and the number of each node.
+ */
+export async function makeNodes(
+  folder: string,
+  beside: readonly string[],
+  flagsOf: (own: string, n: number) => readonly string[] = () => [],
+): Promise<ChildServer[]> {
+  const nodes: ChildServer[] = [];
+  for (const [n, checkout] of [root, ...beside].entries()) {
+    const own = mkdtempSync(join(folder, "node-"));
+    const name = n === 0 ? "strongroom" : basename(checkout);
+    nodes.push(await makeOurs(name, own, checkout, flagsOf(own, n)));
+  }
+  return nodes;
 }
 
 export async function makeRedis(
@@ -263,74 +288,17 @@ export async function makeElasticMq(): Promise<Server> {
   return server;
 }
 
-export interface Rivals {
-  /** `always` or `everysec`. */
-  readonly fsync: string;
-  /** Strongroom's cache size. Undefined means the default. */
-  readonly cacheBytes: string | undefined;
-}
-
-function flagsOf({ fsync, cacheBytes }: Rivals): string[] {
-  return [
-    ...(fsync === "always" ? [] : ["--appendfsync", fsync]),
-    ...(cacheBytes === undefined ? [] : ["--cache-bytes", cacheBytes]),
-  ];
-}
-
-/**
- * Creates Strongroom, Valkey and a node of each other checkout, in this order. The checkouts must
- * be built already. Does not start the servers.
- */
-export async function makeBeside(rivals: Rivals, checkouts: readonly string[], hasBackup: boolean) {
-  const folder = mkdtempSync(join(tmpdir(), "strongroom-bench-"));
-  const node = (name: string, checkout: string): Promise<Server> => {
-    const own = mkdtempSync(join(folder, "node-"));
-    const backup = hasBackup ? ["--backup", join(own, "backup")] : [];
-    return makeOurs(name, own, checkout, [...flagsOf(rivals), ...backup]);
-  };
-  const servers = [
-    await node("strongroom", root),
-    await makeRedis("Valkey", folder, rivals.fsync, condaProgram("valkey-server")),
-  ];
-  for (const checkout of checkouts) servers.push(await node(basename(checkout), checkout));
-  return { servers, close: () => closeAll(servers, folder) };
+export interface CompareOptions {
+  /** Other checkouts, whose nodes run beside this one's. */
+  readonly beside: readonly string[];
+  readonly rounds: number;
+  /** Duration of one measurement. */
+  readonly seconds: number;
+  /** Names of the loads to run; empty: all. */
+  readonly names: readonly string[];
 }
 
 export async function closeAll(servers: readonly Server[], folder: string): Promise<void> {
   for (const server of servers) await server.kill();
   rmSync(folder, { recursive: true, force: true });
-}
-
-interface Servers {
-  readonly ours: Server;
-  readonly redis: Server;
-  /** Redis with `appendfsync everysec`, which can lose acknowledged writes. */
-  readonly everysec: Server;
-  /** Nodes of other checkouts. */
-  readonly others: readonly Server[];
-  close(): Promise<void>;
-}
-
-/**
- * Creates the servers with new folders, and nodes of other checkouts, which must be built already.
- * Does not start them.
- */
-export async function makeServers(
-  checkouts: readonly string[] = [],
-  redisProgram = "redis-server",
-  cacheBytes?: string,
-): Promise<Servers> {
-  const folder = mkdtempSync(join(tmpdir(), "strongroom-bench-"));
-  const flags = flagsOf({ fsync: "always", cacheBytes });
-  const ours = await makeOurs("strongroom", folder, root, flags);
-  const redis = await makeRedis("redis", folder, "always", redisProgram);
-  const everysec = await makeRedis("everysec", folder, "everysec", redisProgram);
-  const others: Server[] = [];
-  for (const [n, checkout] of checkouts.entries()) {
-    const own = join(folder, String(n));
-    mkdirSync(own, { mode: 0o700 });
-    others.push(await makeOurs(checkout, own, checkout, flags));
-  }
-  const close = () => closeAll([ours, redis, everysec, ...others], folder);
-  return { ours, redis, everysec, others, close };
 }

@@ -82,3 +82,26 @@ export class SqsClient {
     this.socket.destroy();
   }
 }
+
+/** Sends a batch, receives one, and deletes it. @returns the number of deleted messages. */
+export async function cycle(
+  client: SqsClient,
+  QueueUrl: unknown,
+  batch: number,
+  MessageBody: string,
+): Promise<number> {
+  const write = (action: string, all: readonly object[]) =>
+    batch === 1
+      ? client.call(action, { QueueUrl, ...all[0] })
+      : client.call(`${action}Batch`, {
+          QueueUrl,
+          Entries: all.map((one, n) => ({ Id: `${n}`, ...one })),
+        });
+  await write("SendMessage", Array(batch).fill({ MessageBody }));
+  const input = { QueueUrl, MaxNumberOfMessages: batch };
+  const { Messages = [] } = await client.call("ReceiveMessage", input);
+  if (Messages.some(({ Body }) => Body !== MessageBody)) throw new Error("a body has changed");
+  const receipts = Messages.map(({ ReceiptHandle }) => ({ ReceiptHandle }));
+  if (receipts.length > 0) await write("DeleteMessage", receipts);
+  return receipts.length;
+}
