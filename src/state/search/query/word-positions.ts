@@ -16,12 +16,16 @@ const valueGap = 99;
 const wordUnits = 4;
 /** The heap memory of the list of operands for one term. */
 const termBytes = 256;
+/** The number of slots in the filter of terms, minus one. */
+const filterMask = 255;
 
 export class WordPositions {
   private readonly view: IndexView;
   private readonly operandCount: number;
   /** For each field and term: the operands that the term satisfies. */
   private readonly operandsByTerm = new Map<Field, Map<number, number[]>>();
+  /** A term whose slot is 0 satisfies no operand. That is true of most words of a document. */
+  private readonly filter = new Uint8Array(filterMask + 1);
   /** The TEXT fields from the first to the last one that has a term. */
   private readonly fields: readonly Field[];
 
@@ -35,6 +39,7 @@ export class WordPositions {
         const byTerm = operandsByTerm.getOrInsertComputed(field, () => new Map<number, number[]>());
         for (const term of terms) {
           byTerm.getOrInsert(term, []).push(operand);
+          this.filter[term & filterMask] = 1;
         }
       }
     const { textFields } = view.schema;
@@ -50,17 +55,23 @@ export class WordPositions {
 
   /** The ascending positions of each operand. The price includes comparing them. */
   in(doc: number): number[][] {
-    const { operandCount } = this;
+    const { operandCount, filter } = this;
     const { index, budget } = this.view;
     budget.pay(operandCount * price.visit);
-    const lists = Array.from({ length: operandCount }, (): number[] => []);
+    const lists: number[][] = [];
+    for (let n = 0; n < operandCount; n++) lists.push([]);
     let position = 0;
     for (const field of this.fields) {
       const byTerm = this.operandsByTerm.get(field);
-      const words = index.of(field).inverted?.sequences?.view(doc) ?? [];
-      budget.pay(price.visit + words.length * wordUnits);
-      for (const term of words) {
+      const sequences = index.of(field).inverted?.sequences;
+      const length = sequences?.length(doc) ?? 0;
+      budget.pay(price.visit + length * wordUnits);
+      if (!sequences || length === 0) continue;
+      const page = sequences.page(doc);
+      for (let at = sequences.start(doc), end = at + length; at < end; at++) {
+        const term = page[at];
         position += term === valueBoundary ? valueGap : 1;
+        if (filter[term & filterMask] === 0) continue;
         const operands = byTerm?.get(term);
         if (operands === undefined) continue;
         budget.pay(operands.length * (price.visit + operandCount));

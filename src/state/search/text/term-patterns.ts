@@ -72,18 +72,32 @@ export const escapeWildcards = (text: string): string => text.replace(/[*?\\]/g,
 /** Longer words match only themselves, because the comparison takes quadratic time. */
 const fuzzyBytesMax = 256;
 
+/** One row of the table of distances. All patterns share it. */
+const row = new Int32Array(fuzzyBytesMax + 1);
+
+/** Decodes UTF-8. ASCII needs no string, which would cost more than the comparison. */
+function codePointsOf(buffer: Buffer, start: number, end: number): number[] {
+  const codes: number[] = [];
+  let at = start;
+  while (at < end && buffer[at] < 0x80) codes.push(buffer[at++]);
+  if (at < end)
+    for (const character of buffer.toString("utf8", at, end))
+      codes.push(character.codePointAt(0) as number);
+  return codes;
+}
+
 /** Matches the terms within a Levenshtein distance of a word, counted in characters. */
 export class FuzzyPattern implements TermPattern {
   readonly text: string;
   private readonly bytes: Buffer;
-  private readonly characters: string[];
+  private readonly characters: readonly number[];
   private readonly distanceMax: number;
 
   constructor(word: string, distanceMax: number) {
     const marks = "%".repeat(distanceMax);
     this.text = marks + word + marks;
     this.bytes = Buffer.from(word, "latin1");
-    this.characters = [...this.bytes.toString("utf8", 0, fuzzyBytesMax)];
+    this.characters = codePointsOf(this.bytes, 0, Math.min(this.bytes.length, fuzzyBytesMax));
     this.distanceMax = distanceMax;
   }
 
@@ -93,12 +107,13 @@ export class FuzzyPattern implements TermPattern {
     budget.pay(20 + end - start);
     if (bytes.length > fuzzyBytesMax) return bytes.compare(buffer, start, end) === 0;
     // Wagner-Fischer, with one row of the table at a time.
-    const row = Array.from({ length: characters.length + 1 }, (_, n) => n);
-    for (const character of buffer.toString("utf8", start, end)) {
-      budget.pay(10 + 2 * row.length);
+    const width = characters.length + 1;
+    for (let n = 0; n < width; n++) row[n] = n;
+    for (const character of codePointsOf(buffer, start, end)) {
+      budget.pay(10 + 2 * width);
       let diagonal = row[0]++;
       let smallest = row[0];
-      for (let n = 1; n < row.length; n++) {
+      for (let n = 1; n < width; n++) {
         const substituted = diagonal + (characters[n - 1] === character ? 0 : 1);
         diagonal = row[n];
         row[n] = Math.min(substituted, row[n] + 1, row[n - 1] + 1);
