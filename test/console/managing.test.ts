@@ -109,6 +109,20 @@ test("users: every rule that is removed from the form is gone", async () => {
   await refused("Save", "modifier '+`ünï`'");
 });
 
+test("users: the rules cannot override the state that the form shows", async () => {
+  await call("ACL SETUSER b off");
+  await view("Users");
+  await visitor.press("Edit b");
+  await field("Rules").fill("on ~* +get");
+  await refused("Save", "contradicts the field State");
+  await visitor.press("Edit a");
+  await root.submit({ Rules: "reset ~* +get" }, "Save");
+  expect([await rulesOf("a"), await rulesOf("b")].map((line) => line?.split(" ")[2])).toEqual([
+    "on",
+    "off",
+  ]);
+});
+
 test("users: a new password keeps the access keys, unless they are revoked", async () => {
   await admin.createAccessKey({ user: "u" });
   await view("Users");
@@ -162,6 +176,11 @@ test("pub/sub: what is typed is a channel, unless a pattern is chosen", async ()
   expect(await redis.publish("form1", "other")).toBe(0);
   await visitor.sees("exact", visitor.page.getByRole("table"));
   await visitor.press("Stop");
+  await visitor.page.getByLabel("Channel or pattern").fill("App\\routes");
+  await visitor.press("Subscribe");
+  await expect.poll(() => redis.publish("App\\routes", "exact")).toBe(1);
+  await visitor.press("Stop");
+  await visitor.page.getByLabel("Channel or pattern").fill("form[1]");
   await visitor.page.getByLabel("Match").selectOption("Pattern");
   await visitor.press("Subscribe");
   await expect.poll(() => redis.publish("form1", "other")).toBe(1);

@@ -13,7 +13,15 @@ import { Banner, Card } from "../../ui/layout.tsx";
 import { UserLogin } from "../../ui/login.tsx";
 import { ProblemBanner } from "../../ui/states.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
-import { type Bytes, escaped, fromArray, shortened, toArray, unescaped } from "../data/bytes.ts";
+import {
+  type Bytes,
+  escaped,
+  fromArray,
+  shortened,
+  toArray,
+  unescaped,
+  utf8,
+} from "../data/bytes.ts";
 import { dataService, type Redis } from "../data/redis.ts";
 
 const pollMs = 500;
@@ -150,7 +158,7 @@ export function PubSub({ redis, nodeId }: { redis: Redis; nodeId: string }) {
   const [text, setText] = useState("");
   const [isExact, setExact] = useState(true);
   const literal = isExact && text !== "";
-  const channel = toArray(unescaped(text || "*"));
+  const channel = toArray(literal ? utf8(text) : unescaped(text || "*"));
   const { feed, isOn, setOn } = useFeed(nodeId, { monitor: false, channel, literal });
   const command = literal || !/[*?[]/.test(text || "*") ? "SUBSCRIBE" : "PSUBSCRIBE";
   if (useSession().user === "") return <UserLogin />;

@@ -60,9 +60,16 @@ function rulesOf(user: ListedUser | null, { isOn, rules }: ReturnType<typeof for
   const first = user && formOf(user);
   const words = rules.split(/\s+/).filter(Boolean).map(unescaped);
   if (words.some((word) => word.includes(" "))) throw new Error("A rule cannot contain a space");
+  const [state, opposite] = isOn ? ["on", "off"] : ["off", "on"];
+  const has = (rule: string): boolean => words.some((word) => word.toLowerCase() === rule);
+  if (has(opposite))
+    throw new Error(
+      `The rule "${opposite}" contradicts the field State. Remove it, or change State`,
+    );
+  // `reset` disables the user, so the state follows it.
   return [
-    ...(isOn === first?.isOn ? [] : [isOn ? "on" : "off"]),
     ...(rules === first?.rules ? [] : [...resets, ...words]),
+    ...(isOn === first?.isOn && !has("reset") ? [] : [state]),
   ];
 }
 
