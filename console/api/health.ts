@@ -18,5 +18,9 @@ export const useHealth = (everyMs?: number): Poll<Health> =>
 export const isCluster = ({ groups }: Health): boolean =>
   groups.some(({ members }) => members.length > 0);
 
+/** If true, the first and the last time of the backup do not say what can be restored. */
+export const isBackupCorrupted = ({ alarms }: Health): boolean =>
+  alarms.some(({ event }) => event === "backup-damaged");
+
 export const alarmsIn = ({ alarms }: Health, area: string): Alarm[] =>
   alarms.filter((one) => one.area === area);

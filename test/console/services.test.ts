@@ -175,6 +175,10 @@ test("backups: no command is offered for a time that Verify has found broken", a
   await operator.page.reload();
   await operator.sees("The backup of the newest state is corrupted");
   expect(await command().count()).toBe(0);
+  await operator.go("Overview");
+  await operator.sees("Corrupted; see Backups");
+  await operator.go("Backups");
+  await operator.sees("The backup of the newest state is corrupted");
   await operator.inspect("backups-corrupted");
   await operator.press("Use the nearest");
   expect(await restore()).toBe("first");

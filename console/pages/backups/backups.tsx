@@ -15,7 +15,7 @@ import { Empty, Loaded } from "../../ui/states.tsx";
 import { type Step, Verification } from "../../ui/verification.tsx";
 import { useReload } from "../data/parts.tsx";
 import { Restore } from "./restore.tsx";
-import type { Timeline } from "./times.ts";
+import { restorableEnds, type Timeline } from "./times.ts";
 
 type Status = NonNullable<Group["backup"]>;
 
@@ -44,13 +44,21 @@ function extended(timeline: Omit<Timeline, "isWritten">, statuses: readonly Stat
   return { ...timeline, isWritten: true, periods: [...periods.slice(0, -1), { ...last, toMs }] };
 }
 
-/** @param props.isComplete - False if the status of a group is missing. */
-function Totals({ statuses, isComplete }: { statuses: readonly Status[]; isComplete: boolean }) {
+interface TotalsProps {
+  statuses: readonly Status[];
+  /** False if the status of a group is missing. */
+  isComplete: boolean;
+  /** The first time that can be restored, or 0 for none. Set if Verify has found lost times. */
+  intactMs: number | undefined;
+}
+
+function Totals({ statuses, isComplete, intactMs }: TotalsProps) {
   const all = (name: "lagMs" | "oldestMs" | "baseMs" | "baseBytesLeft" | "uploadedBytes") =>
     statuses.map((one) => one[name]);
   const sum = (values: number[]) => values.reduce((total, one) => total + one, 0);
   const isKnown = isComplete && statuses.every(({ state }) => state === "current");
-  const oldestMs = isComplete ? Math.min(...all("oldestMs")) && Math.max(...all("oldestMs")) : 0;
+  const firstMs = isComplete ? Math.min(...all("oldestMs")) && Math.max(...all("oldestMs")) : 0;
+  const oldestMs = intactMs ?? firstMs;
   // A drill restores all groups, but only the nodes on the same machine know about it.
   const drillMs = Math.max(...statuses.map((one) => one.drillMs));
   const left = sum(all("baseBytesLeft"));
@@ -103,6 +111,14 @@ function Configured({ health, statuses }: { health: Health; statuses: readonly S
     null,
   );
   useReload(poll, shape.join());
+  const groups = health.groups.map(({ group }) => group);
+  const backupOf = (found: NonNullable<typeof poll.data>) => ({
+    ...found,
+    timelines: found.timelines.map((one) => extended(one, statuses)),
+  });
+  const intactMs = poll.data?.timelines.some(({ broken }) => broken.length > 0)
+    ? (restorableEnds(backupOf(poll.data), groups)[0] ?? 0)
+    : undefined;
   const silent = health.groups.filter(({ answers }) => !answers);
   return (
     <>
@@ -112,14 +128,14 @@ function Configured({ health, statuses }: { health: Health; statuses: readonly S
         </Banner>
       ))}
       <Alarms alarms={alarmsIn(health, "backup")} />
-      <Totals statuses={statuses} isComplete={statuses.length === health.groups.length} />
+      <Totals
+        statuses={statuses}
+        isComplete={statuses.length === health.groups.length}
+        intactMs={intactMs}
+      />
       <Loaded poll={poll}>
         {(found) => (
-          <Restore
-            backup={{ ...found, timelines: found.timelines.map((one) => extended(one, statuses)) }}
-            groups={health.groups.map(({ group }) => group)}
-            inCluster={isCluster(health)}
-          />
+          <Restore backup={backupOf(found)} groups={groups} inCluster={isCluster(health)} />
         )}
       </Loaded>
       <Verification

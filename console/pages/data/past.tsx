@@ -5,7 +5,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import * as proto from "../../../src/proto/strongroom/admin/v1/past_pb.ts";
 import { clientOf } from "../../api/client.ts";
-import { type Group, useHealth } from "../../api/health.ts";
+import { type Health, isBackupCorrupted, useHealth } from "../../api/health.ts";
 import { type Problem, problemOf, sentence } from "../../api/problem.ts";
 import { Clipped } from "../../ui/clipped.tsx";
 import { Button, Field } from "../../ui/controls.tsx";
@@ -161,7 +161,10 @@ function PutBack(props: PastProps & { found: Found }) {
 }
 
 /** The time span that the backups of all groups cover. `fromMs` is 0 if it is not known. */
-function coverageOf(groups: readonly Group[]): { fromMs: number; text: string } {
+function coverageOf(health: Health | undefined): { fromMs: number; text: string } {
+  const groups = health?.groups ?? [];
+  if (health !== undefined && isBackupCorrupted(health))
+    return { fromMs: 0, text: "The backup is corrupted, so some times may be missing." };
   if (groups.some(({ answers, backup }) => answers && backup === undefined))
     return { fromMs: 0, text: "The database has no backup." };
   const oldestMs = groups.map(({ backup }) => backup?.oldestMs ?? 0);
@@ -188,7 +191,7 @@ export function Past(props: PastProps) {
   const [isConfirming, setConfirming] = useState(false);
   const { follow, bar } = useReplay();
   const health = useHealth(5000);
-  const coverage = coverageOf(health.data?.groups ?? []);
+  const coverage = coverageOf(health.data);
   // The first response can change the suggested time, which would undo the user's selection.
   const isLoading = health.data === undefined && health.problem === null;
   const text = entered ?? timeText(suggestedMs(openedMs, coverage.fromMs));

@@ -3,7 +3,14 @@
  * @module
  */
 import { admin } from "../../api/client.ts";
-import { type Alarm, alarmsIn, type Health, isCluster, useHealth } from "../../api/health.ts";
+import {
+  type Alarm,
+  alarmsIn,
+  type Health,
+  isBackupCorrupted,
+  isCluster,
+  useHealth,
+} from "../../api/health.ts";
 import { usePoll } from "../../api/poll.ts";
 import { Alarms } from "../../ui/alarms.tsx";
 import { ago, bytes, count, duration, percent, plural } from "../../ui/format.ts";
@@ -77,7 +84,9 @@ function encryptionFacts(status: Status): string {
   return `${working} of ${plural(keks.length, "KEK")} up, key is ${age} old`;
 }
 
-function backupFacts({ groups }: Health): string {
+function backupFacts(health: Health): string {
+  const { groups } = health;
+  if (isBackupCorrupted(health)) return "Corrupted; see Backups for what is left";
   const all = groups.flatMap(({ backup }) => backup ?? []);
   if (all.length === 0) return "The node has no --backup";
   if (all.length < groups.length || all.some(({ oldestMs }) => oldestMs === 0))
