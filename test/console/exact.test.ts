@@ -95,6 +95,10 @@ const conflicts: Conflict[] = [
     "JSON.ARRPOP $ . 0",
     "Delete x",
   ],
+  ["twin", 'JSON.SET $ . ["a","x","b","x","c"]', ["Delete 1"], "JSON.ARRTRIM $ . 2 4", "Delete 1"],
+  ["listtwin", "RPUSH $ a x b x c", ["Delete 1"], "LPOP $ 2", "Delete 1"],
+  ["last", 'JSON.SET $ . {"a":1,"b":2}', ["Delete a"], "JSON.DEL $ .b", "Delete a"],
+  ["persisted", "HSETEX $ EX 9000 FIELDS 1 f 1", ["Open f"], "HPERSIST $ FIELDS 1 f", "Save"],
   ["field", "HSET $ f 1 g 1", ["Delete f"], "HSET $ f 2", "Delete f"],
   ["fieldttl", "HSET $ f 1", ["Open f"], "HEXPIRE $ 9000 FIELDS 1 f", "Save"],
   ["score", "ZADD $ 1 m 1 n", ["Delete m"], "ZADD $ 2 m", "Delete m"],
@@ -285,8 +289,8 @@ test("search: a prefix may end with a star, and a replaced index is not dropped"
   await visitor.press("New index");
   await root.refused({ Name: "docs", "Key prefixes": "*:1", Field: "title" }, "Create", "patterns");
   await visitor.press("New index");
-  await root.submit({ Name: "docs", "Key prefixes": 'doc:* "a*"', Field: "title" }, "Create");
-  await visitor.sees('doc:*, "a*"');
+  await root.submit({ Name: "docs", "Key prefixes": 'doc:*, "a*", b:', Field: "title" }, "Create");
+  await visitor.sees('doc:*, "a*", b:*');
   await visitor.sees("1 result");
   await visitor.press("Drop index");
   await visitor.dialog.getByLabel("Documents").selectOption({ index: 1 });

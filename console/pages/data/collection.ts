@@ -119,3 +119,9 @@ export function editableIf(redis: Redis, needs: string[], form: Form, ...shown: 
 /** The actions that need the element's full name. */
 export const ifWhole = (name: Reply, ...actions: Action[]): Action[] =>
   isCut(name) ? [] : actions;
+
+/** The items before and after the one at this index. */
+export const neighborsOf = <Item>(items: readonly Item[], index: number): Item[] => [
+  ...items.slice(Math.max(0, index - 1), index),
+  ...items.slice(index + 1, index + 2),
+];

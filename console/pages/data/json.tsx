@@ -2,7 +2,8 @@
  * A JSON document as a tree. Each level is loaded when it is opened, a page at a time, so the size
  * of the document does not matter. Values stay text, because `JSON.parse` would round large
  * integers. Hazard: a path with an index names another element once the array has shifted. A change
- * within an array therefore expects the whole element that the page shows at the first such index.
+ * within an array therefore expects the whole element that the page shows at the first such index,
+ * and its neighbors, because equal elements may have taken each other's place.
  * @module
  */
 import { useState } from "preact/hooks";
@@ -11,10 +12,18 @@ import { bytes } from "../../ui/format.ts";
 import { Icon } from "../../ui/icon.tsx";
 import { Loaded } from "../../ui/states.tsx";
 import { type Bytes, shortened } from "./bytes.ts";
-import { type KeyType, longest, requireSame } from "./collection.ts";
+import { type KeyType, longest, neighborsOf, requireSame } from "./collection.ts";
 import { type Action, ActionButton, type Form, type Input, removal } from "./forms.tsx";
 import { Pager } from "./parts.tsx";
-import { type Change, type Expectation, excerpt, isCut, type Redis, type Reply } from "./redis.ts";
+import {
+  type Change,
+  type Expectation,
+  excerpt,
+  isCut,
+  type Redis,
+  type Reply,
+  unchecked,
+} from "./redis.ts";
 
 const pageSize = 50;
 const previewBytesMax = 160;
@@ -43,6 +52,8 @@ interface Place {
 interface Node extends Place {
   /** The beginning of its text. */
   readonly preview: Reply;
+  /** The values that are shown before and after it. */
+  readonly neighbors: readonly Node[];
 }
 
 interface BranchProps {
@@ -57,6 +68,8 @@ const pathOf = ({ steps }: Place): Bytes => `.${steps}`;
 const memberStep = (name: Bytes): Bytes => `["${name.replace(/["\\]/g, "\\$&")}"]`;
 const readOf = (place: Place) => ["JSON.GET", place.key, pathOf(place)];
 const seenAt = (node: Node): Expectation => ({ read: readOf(node), reply: node.preview });
+const seenAround = (element: Node | null): Expectation[] =>
+  element === null ? [] : [element, ...element.neighbors].map(seenAt);
 const isArray = ({ preview }: Node): boolean => preview.text.startsWith("[");
 
 /** JSON has its own escapes, so their backslashes are not doubled. */
@@ -66,9 +79,10 @@ const shownText = (preview: Reply): string =>
 /** Leaves out values that have been deleted in the meantime. */
 async function nodesAt(redis: Redis, places: readonly Place[]): Promise<Node[]> {
   const previews = await redis.all(places.map(readOf), { previewBytes: previewBytesMax });
-  return places
-    .map((place, n) => ({ ...place, preview: previews[n] }))
+  const nodes = places
+    .map((place, n): Node => ({ ...place, preview: previews[n], neighbors: [] }))
     .filter(({ preview }) => preview.kind !== "nil" && !/^ERR Path /.test(preview.text));
+  return nodes.map((node, n) => ({ ...node, neighbors: neighborsOf(nodes, n) }));
 }
 
 async function childrenOf(redis: Redis, parent: Node, first: number) {
@@ -96,7 +110,7 @@ function editing({ redis, node, element }: BranchProps): Action {
       throw new Error("This value is larger than 1 MiB. Open its parts, or use the command line");
     const change = ([value]: readonly Bytes[]): Change => ({
       commands: [["JSON.SET", node.key, pathOf(node), value]],
-      expect: [...(element === null ? [] : [seenAt(element)]), seenAt({ ...node, preview: old })],
+      expect: [...seenAround(element), seenAt({ ...node, preview: old })],
     });
     return {
       title: shortened(`$${node.steps}`, 80),
@@ -109,7 +123,10 @@ function editing({ redis, node, element }: BranchProps): Action {
 
 function deleting({ node, element }: BranchProps): Action {
   const form = async (): Promise<Form> => {
-    const expect = [element ?? node, node].map(seenAt);
+    // Without another member, the key would be deleted too.
+    const other = element === null ? node.neighbors.slice(0, 1) : [];
+    const exists = other.map((one) => ({ read: readOf(one), reply: unchecked }));
+    const expect = [...seenAround(element), seenAt(node), ...exists];
     const change = () => ({ commands: [["JSON.DEL", node.key, pathOf(node)]], expect });
     const usual = await removal("value", node.name, [], change).form();
     const note = `${usual.note} The document has no other value, so the key is deleted too.`;
@@ -124,14 +141,14 @@ function adding({ node, element }: BranchProps): Action {
     read: ["JSON.TYPE", key, pathOf(node)],
     reply: isArray(node) ? "array" : "object",
   };
-  const container = element === null ? type : seenAt(element);
+  const container = element === null ? [type] : seenAround(element);
   const append: Form = {
     title: "Add element",
     verb: "Add",
     inputs: [jsonInput],
     change: ([value]) => ({
       commands: [["JSON.ARRAPPEND", key, pathOf(node), value]],
-      expect: [container],
+      expect: container,
     }),
   };
   const member: Form = {
@@ -142,7 +159,7 @@ function adding({ node, element }: BranchProps): Action {
       const path = `$${steps}${memberStep(name)}`;
       const otherwise = "A member with this name already exists";
       const free = { read: ["JSON.GET", key, path], reply: "[]", otherwise };
-      return { commands: [["JSON.SET", key, path, value]], expect: [container, free] };
+      return { commands: [["JSON.SET", key, path, value]], expect: [...container, free] };
     },
   };
   const needs = [isArray(node) ? "JSON.ARRAPPEND" : "JSON.SET", "JSON.TYPE"];

@@ -14,6 +14,7 @@ import {
   type KeyType,
   limitsOf,
   longest,
+  neighborsOf,
   opening,
   type PageRequest,
   type Row,
@@ -82,9 +83,9 @@ async function fieldForm(redis: Redis, key: Bytes, name: Reply): Promise<Form> {
   const isEndKnown = end.kind === "array" && (timeRead[0] !== "HPTTL" || ttl === -1);
   const change = ([, text, seconds = ""]: readonly Bytes[]): Change => {
     const expect: Expectation[] = [{ read, reply: old }];
+    if (isEndKnown) expect.push({ read: timeRead, reply: end });
     if (ttl !== -1 && seconds === lifetime.initial)
       return { commands: [["HSETEX", key, "KEEPTTL", "FIELDS", 1, name.text, text]], expect };
-    if (isEndKnown) expect.push({ read: timeRead, reply: end });
     return { commands: setField(key, name.text, text, seconds), expect };
   };
   const inputs = [
@@ -140,13 +141,24 @@ const hashFields = (redis: Redis, key: Bytes): Collection => ({
   })),
 });
 
-function elementActions(redis: Redis, key: Bytes, index: number, shown: Reply): Action[] {
+interface Element {
+  readonly index: number;
+  readonly shown: Reply;
+}
+
+/** The neighbors must be unchanged too, because an equal element may have moved to this index. */
+function elementActions(redis: Redis, key: Bytes, own: Element, neighbors: Element[]): Action[] {
+  const { index, shown } = own;
   const read = ["LINDEX", key, index];
+  const expect = [own, ...neighbors].map((one) => ({
+    read: ["LINDEX", key, one.index],
+    reply: one.shown,
+  }));
   const open = opening(async () => {
     const old = await redis.one(read, longest);
     requireSame(shown, old);
     const change = ([text]: readonly Bytes[]): Change => {
-      return { commands: [["LSET", key, index, text]], expect: [{ read, reply: shown }] };
+      return { commands: [["LSET", key, index, text]], expect };
     };
     const inputs = [{ ...value, initial: old.text }];
     return editableIf(redis, ["LSET"], { title: `Element ${count(index)}`, inputs, change }, old);
@@ -155,7 +167,7 @@ function elementActions(redis: Redis, key: Bytes, index: number, shown: Reply): 
   const remove = (): Change => {
     const mark = `deleted ${drawRequestId()}`;
     const replace = ["LSET", key, index, mark];
-    return { commands: [replace, ["LREM", key, 1, mark]], expect: [{ read, reply: shown }] };
+    return { commands: [replace, ["LREM", key, 1, mark]], expect };
   };
   const needs = ["LSET", "LREM", "LINDEX"];
   return [open, removal("the element with this index", String(index), needs, remove)];
@@ -174,8 +186,9 @@ const listElements = (redis: Redis, key: Bytes): Collection => ({
     const first = asked < 0 ? Math.max(0, length + asked) : asked;
     const end = first + request.size;
     const { items } = await redis.one(["LRANGE", key, first, end - 1], limitsOf(request));
+    const elements = items.map((shown, n) => ({ index: first + n, shown }));
     const rows = items.map((item, n): Row => {
-      const actions = elementActions(redis, key, first + n, item);
+      const actions = elementActions(redis, key, elements[n], neighborsOf(elements, n));
       return { id: String(first + n), cells: [count(first + n), item], actions };
     });
     return { rows, next: end < length ? String(end) : null };

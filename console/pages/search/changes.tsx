@@ -41,9 +41,13 @@ function fieldWords({ name, type, options, metric }: NewField, keyType: string):
   return [...start, "HNSW", 6, "TYPE", "FLOAT32", "DIM", options, "DISTANCE_METRIC", metric];
 }
 
-/** The page shows a prefix as `app:*`, so a final star is not part of it, unless it is quoted. */
+/** A quoted word, or a comma. */
+const quoteOrComma = /(?<=^|[\s,])("(?:\\.|[^"\\])*"|'(?:\\'|[^'])*')|,/g;
+
+/** The page lists prefixes as `app:*, doc:*`, so commas and final stars count only in quotes. */
 function prefixesIn(text: string): Bytes[] {
-  return quotedWordsOf(text).map(({ bytes, isQuoted }) => {
+  const spaced = text.replace(quoteOrComma, (_, word?: string) => word ?? " ");
+  return quotedWordsOf(spaced).map(({ bytes, isQuoted }) => {
     const prefix = isQuoted ? bytes : bytes.replace(/\*$/, "");
     if (isQuoted || !prefix.includes("*")) return prefix;
     throw new Error(

@@ -30,7 +30,7 @@ const fieldColumns: readonly Column<IndexField>[] = [
 /** As New index accepts them: a prefix with special characters is quoted. */
 export const prefixesOf = ({ prefixes }: IndexInfo): string =>
   prefixes
-    .map((prefix) => (/[ *"'\\]/.test(escaped(prefix)) ? quoted(prefix) : `${escaped(prefix)}*`))
+    .map((prefix) => (/[ ,*"'\\]/.test(escaped(prefix)) ? quoted(prefix) : `${escaped(prefix)}*`))
     .join(", ");
 
 function Problems({ info }: { info: IndexInfo }) {
