@@ -70,13 +70,11 @@ export class ChangeCollector implements ChangeObserver {
     this.out = out;
     this.keyspaces = [...databases.allIds];
     databases.resident.changeObservers.add(this);
-    databases.resident.changeObservers.ofAllElements.add(this);
   }
 
   stop(): void {
     const { changeObservers } = this.databases.resident;
     changeObservers.delete(this);
-    changeObservers.ofAllElements.delete(this);
     this.clear();
   }
 
@@ -85,10 +83,7 @@ export class ChangeCollector implements ChangeObserver {
     return !hasKeys && !this.isRemapped && !this.hasNewLibraries;
   }
 
-  /**
-   * The ordinary path calls this before a change, and the fast path after it. The fast path never
-   * edits or renames a collection with pages, so either way such a collection is still unchanged.
-   */
+  /** Called before a change, so a collection with pages is still unchanged. */
   changed(keyspace: number, buffer: Buffer, start: number, end: number): void {
     if (keyspace === internalKeyspace) this.hasNewLibraries ||= isLibrariesKey(buffer, start, end);
     if (keyspace >= internalKeyspace) return;

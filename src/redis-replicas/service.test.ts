@@ -44,7 +44,7 @@ const droppedAlarms = ({ alarms }: TestNode) => alarms.filter((one) => one.start
 test("service: nothing observes the data before the first replica and after the TTL", async () => {
   const { node, shift } = await open();
   const { changeObservers } = replicaOf(node).databases.resident;
-  const isObserved = (): boolean => changeObservers.size > 0 || changeObservers.watchesElements;
+  const isObserved = (): boolean => changeObservers.size + changeObservers.ofElements.size > 0;
   expect(await new TestFollower(node, { isSnapshotOnly: true }).failure()).toBeNull();
   expect(isObserved()).toBe(false);
   (await new TestFollower(node).online()).link.close(null);

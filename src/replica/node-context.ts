@@ -49,7 +49,7 @@ export interface NodeSystem {
   readonly random: Random;
   readonly scheduler: Scheduler;
   readonly primitives: Primitives;
-  /** The addon's fast path and bulk cache operations, or null if the addon is not loaded. */
+  /** The addon's bulk cache operations, or null if the addon is not loaded. */
   readonly nativeEntries: EntriesNative | null;
   readonly settings: NodeSettings;
   /** The memory that is set aside for a member of etcd on this machine. */

@@ -31,7 +31,6 @@ test("rename-command: old names are unknown everywhere, and scripts replay uncha
   let call = await callerOf(server);
   expect(await call(secretName, "k", "1")).toBe("OK");
   const old = [["GET", "k"], ["incr", "k"], ["DEL", "k"], ["FLUSHALL"], ["CONFIG", "GET", "port"]];
-  // Pipelines of short commands take a different path from single commands.
   const pipeline = Array.from({ length: 20 }, () => old.map((words) => call(...words)));
   for (const reply of await Promise.all(pipeline.flat())) expect(reply).toMatch("unknown command");
   for (const words of old) {

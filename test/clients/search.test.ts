@@ -95,7 +95,7 @@ test.each([2, 3] as const)("search: node-redis with RESP%i", async (RESP) => {
 test("search: a pipelined query sees exactly the writes before it", async () => {
   const client = await connect();
   const count = ["FT.SEARCH", "i", "*", "LIMIT", 0, 0];
-  // These writes take the fast path, and there are more than a query indexes without waiting.
+  // There are more of these writes than a query indexes without waiting.
   const writes = Array.from({ length: 3000 }, (_, n) => ["HSET", `k:${n}`, "t", `word${n}`]);
   const create = ["FT.CREATE", "i", "SCHEMA", "t", "TEXT"];
   const rest = [count, ["DEL", "k:1"], count, ["FT.DROPINDEX", "i", "DD"], ["DBSIZE"]];

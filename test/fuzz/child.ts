@@ -6,8 +6,11 @@
  */
 import { readFileSync } from "node:fs";
 import { loadNative } from "../../src/platform/native/native.ts";
+import { ShortViews } from "../../src/state/commands/short-views.ts";
 import type { Finding, Order } from "./steps.ts";
 import { Target } from "./target.ts";
+
+ShortViews.poisons = true;
 
 const isSanitized = process.argv[2] === "sanitized";
 if (isSanitized) {

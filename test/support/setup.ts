@@ -6,6 +6,9 @@ import { join } from "node:path";
 import * as fc from "fast-check";
 import { afterAll, afterEach, expect } from "vitest";
 import { runSeed } from "../../src/platform/testing/sized.ts";
+import { ShortViews } from "../../src/state/commands/short-views.ts";
+
+ShortViews.poisons = true;
 
 // By default, fast-check draws about ten elements, however large `maxLength` is.
 fc.configureGlobal({ seed: runSeed(), defaultSizeToMaxWhenMaxSpecified: true });

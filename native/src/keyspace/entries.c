@@ -1,4 +1,4 @@
-/* The addon's cached view of the resident set, and the allocation of slots in the arena. */
+/* The addon's cached view of the resident set, and the release of slots in the arena. */
 #include "keyspace/entries.h"
 
 #include <stdlib.h>
@@ -21,8 +21,7 @@ static bool fetch_tables(struct call *call, struct entry_cache *cache) {
   cache->line_count = tables[TABLE_LINES].length / LINE_WORDS;
   cache->slab_count = tables[TABLE_SLABS].length / SLAB_WORDS;
   if (tables[TABLE_USED].length < SHARDS || tables[TABLE_COUNTS].length < COUNT_DOUBLES * 2 ||
-      tables[TABLE_TALLY].length < 2 || tables[TABLE_FREE_IDS].length < cache->line_count ||
-      tables[TABLE_CLASSES].length <= SLOT_BYTES_MAX / 8)
+      tables[TABLE_TALLY].length < 2 || tables[TABLE_FREE_IDS].length < cache->line_count)
     return throw_range(call->env, "a table of another size");
   return true;
 }
@@ -123,15 +122,6 @@ static void add_to_tally(struct entry_cache *cache, double bytes) {
   set_line_double(words, 0, line_double(words, 0) + bytes);
 }
 
-static void unlist(struct entry_cache *cache, int32_t *head, int32_t *slab) {
-  int32_t *previous = slab_at(cache, (uint32_t)slab[SLAB_PREVIOUS]);
-  int32_t *next = slab_at(cache, (uint32_t)slab[SLAB_NEXT]);
-  slab[SLAB_STATE] &= ~SLAB_LISTED;
-  if (previous == nullptr) *head = slab[SLAB_NEXT];
-  else previous[SLAB_NEXT] = slab[SLAB_NEXT];
-  if (next != nullptr) next[SLAB_PREVIOUS] = slab[SLAB_PREVIOUS];
-}
-
 static void list(struct entry_cache *cache, int32_t *head, int32_t *slab, uint32_t number) {
   int32_t *next = slab_at(cache, (uint32_t)*head);
   slab[SLAB_STATE] |= SLAB_LISTED;
@@ -141,33 +131,8 @@ static void list(struct entry_cache *cache, int32_t *head, int32_t *slab, uint32
   *head = (int32_t)number;
 }
 
-bool arena_allocate(struct entry_cache *cache, uint32_t bytes, double *address, uint32_t *room,
-                    uint8_t **memory) {
-  if (bytes > SLOT_BYTES_MAX) return false;
-  uint32_t class = (uint32_t)cache->tables[TABLE_CLASSES].words[(bytes + 7) / 8];
-  if (class >= cache->tables[TABLE_HEADS].length) return false;
-  int32_t number = cache->tables[TABLE_HEADS].words[class];
-  int32_t *slab = slab_at(cache, (uint32_t)number);
-  uint32_t size;
-  int32_t *head = slab == nullptr ? nullptr : head_of(cache, slab, &size);
-  if (head == nullptr || size < bytes) return false;
-  bool reused = slab[SLAB_FREE] != 0;
-  uint32_t slot = (uint32_t)(reused ? word_sum(slab[SLAB_FREE], -1) : slab[SLAB_FRESH]);
-  if (slab[SLAB_SLOTS] < 0 || slot >= (uint32_t)slab[SLAB_SLOTS]) return false;
-  uint64_t place = ((uint64_t)(uint32_t)(number - 1) << SLAB_BITS) + (uint64_t)slot * size;
-  *memory = slot_memory(cache, place, size);
-  if (*memory == nullptr) return false;
-  if (reused) memcpy(&slab[SLAB_FREE], *memory, sizeof *slab);
-  else slab[SLAB_FRESH]++;
-  slab[SLAB_USED] = word_sum(slab[SLAB_USED], 1);
-  if (slab[SLAB_USED] == slab[SLAB_SLOTS]) unlist(cache, head, slab);
-  add_to_tally(cache, size);
-  *address = (double)place;
-  *room = size;
-  return true;
-}
-
-bool arena_can_free(const struct entry_cache *cache, double address) {
+/* False if TypeScript must free the slot. */
+static bool arena_can_free(const struct entry_cache *cache, double address) {
   if (!(address >= 0) || address >= (double)((uint64_t)cache->slab_count << SLAB_BITS))
     return false;
   uint64_t place = (uint64_t)address;

@@ -1,7 +1,7 @@
 /*
  * The entries of the resident set and the arena that holds them, as laid out in
  * src/state/keyspace/resident/entries.ts and arena.ts. encode_records.c encodes entries, prefetch.c
- * prefetches them, the fast path and evict.c change them. The hazard is memory that has moved: the
+ * prefetches them, and evict.c removes them. The hazard is memory that has moved: the
  * addresses of tables and pieces are cached between calls, so the caller must pass a new generation
  * after any of them has changed.
  */
@@ -18,9 +18,6 @@
 #define WORD_VALUE_LENGTH 3
 #define WORD_KEYSPACE 4
 #define WORD_ORDINAL 5
-#define WORD_ACCESS 6
-#define WORD_ROOM 7
-#define WORD_WHOLE 14
 #define WORD_LINK 15
 /* Indexes in units of doubles. */
 #define DOUBLE_ADDRESS 4
@@ -35,18 +32,9 @@
 #define FLAG_FROZEN 256
 #define FLAG_FLUSHING 512
 #define FLAG_PHYSICAL 1024
-#define FLAG_COUNTED_PRESENT 2048
-#define FLAG_COUNTED_DELETED 4096
-#define FLAG_UNSEEN 8192
 #define FLAG_TIMED 16384
 /* Types of entries, in their flags. */
 #define TYPE_STRING 1
-#define TYPE_LIST 2
-#define TYPE_SET 3
-#define TYPE_SORTED_SET 4
-#define TYPE_HASH 5
-#define TYPE_STREAM 6
-#define TYPE_PAGE 7
 /* Bit of a keyspace number: the entry is a page of a collection. Same as pageBit in
  * src/state/keyspace/resident/entries.ts. */
 #define PAGE_BIT 0x80000000u
@@ -59,7 +47,6 @@
 #define PIECE_BITS 24
 #define PIECES_MAX 4096
 #define SLAB_BITS 18
-#define SLOT_BYTES_MAX (1u << (SLAB_BITS - 2))
 
 /* Fields of a slab. Numbers of slots and slabs are stored plus one, so that 0 means none. */
 enum slab { SLAB_CLASS, SLAB_USED, SLAB_FREE, SLAB_FRESH, SLAB_SLOTS, SLAB_STATE, SLAB_PREVIOUS,
@@ -71,7 +58,7 @@ enum slab { SLAB_CLASS, SLAB_USED, SLAB_FREE, SLAB_FRESH, SLAB_SLOTS, SLAB_STATE
  * id. */
 #define SHARDS 64u
 enum tables { TABLE_LINES = SHARDS, TABLE_USED, TABLE_FREE_IDS, TABLE_COUNTS, TABLE_SLABS,
-              TABLE_HEADS, TABLE_TALLY, TABLE_SIZES, TABLE_CLASSES, TABLES };
+              TABLE_HEADS, TABLE_TALLY, TABLE_SIZES, TABLES };
 /* Indexes of the counts, in units of doubles. */
 enum counts { COUNT_ENTRIES, COUNT_TOP, COUNT_FREE_IDS, COUNT_DOUBLES };
 
@@ -159,14 +146,6 @@ static inline void count_set(struct entry_cache *cache, enum counts which, doubl
   set_line_double(cache->tables[TABLE_COUNTS].words, which, value);
 }
 
-/*
- * Allocates a slot for `bytes` bytes, like Arena.allocate. Returns false without any change if no
- * slab has room.
- */
-bool arena_allocate(struct entry_cache *cache, uint32_t bytes, double *address, uint32_t *room,
-                    uint8_t **memory);
-/* False if TypeScript must free the slot. */
-bool arena_can_free(const struct entry_cache *cache, double address);
 /* Like Arena.free. Returns false without any change if the caller must do it. */
 bool arena_free(struct entry_cache *cache, double address);
 

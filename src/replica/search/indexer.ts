@@ -218,7 +218,7 @@ export class Indexer implements ChangeObserver {
       this.prefixes = new PrefixTable(this.all, prefixesOf);
       this.budget.charge(this.all.flatMap(prefixesOf).length * prefixUnits);
     }
-    // Any observer slows the fast path down, so a node without indexes has none.
+    // Any observer slows writes down, so a node without indexes has none.
     if (this.all.length > 0) resident.changeObservers.add(this);
     else resident.changeObservers.delete(this);
     for (const local of dropped) local.discard();

@@ -271,7 +271,7 @@ export class SearchService implements SearchContext {
     return isWaiting;
   }
 
-  /** True if some writes are refused or delayed, so that the fast path must not take any. */
+  /** True if some writes are refused or delayed. */
   get restrictsWrites(): boolean {
     return this.indexer.isFull || this.indexer.lagging.length > 0;
   }

@@ -96,6 +96,45 @@ test("long pipelines: pops of short values share their entries", async () => {
   expect(group.cluster.group.last - before).toBeLessThanOrEqual(4);
 });
 
+const large = "x".repeat(1_000_000);
+const jobs = Array.from({ length: 300 }, (_, n) => `${n}${"j".repeat(n % 2 === 0 ? 9 : 900)}`);
+const queues = {
+  "lpop jobs": [`rpush jobs ${jobs.join(" ")}`],
+  "lmpop 2 none jobs left": [`rpush jobs ${jobs.join(" ")}`],
+  "multi; spop jobs; exec": [`sadd jobs ${jobs.join(" ")}`],
+  "zpopmin jobs": [`zadd jobs ${jobs.map((job) => `1 ${job}`).join(" ")}`],
+  "xreadgroup group g c count 1 streams jobs >": [
+    "xgroup create jobs g 0 mkstream",
+    ...jobs.map((job) => `xadd jobs * job ${job}`),
+  ],
+};
+
+test.each(Object.entries(queues))(
+  "long pipelines: large values under other keys do not slow down %s",
+  async (text, fill) => {
+    const group = await ServerGroup.open();
+    group.servers[0].totalOutput.bytesMax = 256 << 20;
+    const client = await group.clientWith(0, `set report ${large}`);
+    await client.call(`rpush reports ${large}`);
+    await Promise.all(client.sendAll(fill.map((line) => line.split(" "))));
+    const before = group.cluster.group.last;
+    const replies = await Promise.all(client.sendAll(repeated(text, jobs.length)));
+    expect(String(replies).match(/\d+j+/g)).toHaveLength(jobs.length);
+    expect(group.cluster.group.last - before).toBeLessThanOrEqual(4);
+  },
+);
+
+test.each([
+  ["a pending RENAME", "rename jobs work"],
+  ["a pending script", "eval redis.call('rename','jobs','work') 0"],
+  ["a pending transaction", "multi; copy jobs work; exec"],
+  ["pending pushes", `rpush work${" short".repeat(100)}; rpush work${` ${value}`.repeat(400)}`],
+])("long pipelines: no value is lost that %s can bring to the key", async (_, text) => {
+  const { client } = await withJobs(0);
+  const replies = client.sendAll([...repeated(text, 1), ...repeated("lpop work", 500)]);
+  expect(countLong(await Promise.all(replies))).toBe(400);
+});
+
 test("long pipelines: the first round allows for the longest string", async () => {
   const { group, client } = await smallGroup(0);
   group.servers[0].totalOutput.bytesMax = 32 << 20;

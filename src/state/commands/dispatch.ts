@@ -52,6 +52,18 @@ export function payForArguments(budget: Budget, spec: CommandSpec, args: Args): 
   if (!budget.isStrict) budget.need(count * price.change, bytes + 1);
 }
 
+/** See `CostHints.pops`. */
+export function popsOf(spec: CommandSpec, args: Args): number {
+  if (spec.cost.pops === undefined) return 0;
+  try {
+    return spec.cost.pops(spec.parse(args));
+  } catch (error) {
+    // The command itself replies with this error.
+    if (!(error instanceof CommandError)) throw error;
+    return 0;
+  }
+}
+
 /** @param args - Without the names of the command and its subcommand. */
 export function hasArity({ isSubcommand, arity }: CommandSpec, { count }: Args): boolean {
   // The arity of a subcommand counts both names.

@@ -155,9 +155,8 @@ export const bytePrice = {
 } as const;
 
 /**
- * The free allowance for a fast-path command outside transactions and scripts. The addon applies
- * only calls that stay below all three limits, and charges nothing, so replicas agree whether or
- * not they use the addon. The size of a log entry bounds the total.
+ * The free allowance for each of the writes in `short-writes.ts`, outside transactions and scripts.
+ * The size of a log entry bounds the total.
  */
 export const shortWrite = { units: 8192, bytes: 12 * 1024, pageChanges: 2 } as const;
 

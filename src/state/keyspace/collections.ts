@@ -180,6 +180,8 @@ export interface SetView extends Scannable<MemberVisitor>, Fillable {
    * @param hasText - If true, a new set does not start as an integer set.
    */
   beginAdds(count: number, hasText: boolean): void;
+  /** True if `beginAdds` changes nothing in this set, which must exist. */
+  keepsEncodingFor(count: number): boolean;
   /** @returns whether the member is new. */
   add(member: Uint8Array): boolean;
   /** @returns whether the member existed. */

@@ -64,7 +64,6 @@ function exampleOf({ name, arity }: TableEntry): string[] {
 }
 
 const ways: Readonly<Record<string, (words: string[]) => string[][]>> = {
-  // Repeated commands take the fast path.
   pipeline: (words) => [words, words, words],
   transaction: (words) => [["MULTI"], words, ["EXEC"]],
   script: (words) => [["EVAL", "return redis.pcall(unpack(ARGV))", "0", ...words]],

@@ -11,6 +11,9 @@ import type { Args } from "../args.ts";
 import { always, defineCommand } from "../command.ts";
 import { isInteger } from "./elements.ts";
 
+/** With more members, the write is logged without checking whether it changes anything. */
+const polledMembersMax = 64;
+
 export const sadd = defineCommand<Args>({
   name: "sadd",
   code: 0x0701,
@@ -25,6 +28,12 @@ export const sadd = defineCommand<Args>({
   complexity: "O(log N) per member",
   arguments: "key@0 member*",
   parse: (args) => args,
+  changesNothing({ db }, args) {
+    const set = db.set(args.bytes(0));
+    if (args.count > polledMembersMax + 1) return false;
+    for (let i = 1; i < args.count; i++) if (!set.has(args.bytes(i))) return false;
+    return set.keepsEncodingFor(args.count - 1);
+  },
   run({ db }, args, reply) {
     const key = args.bytes(0);
     const set = db.set(key);

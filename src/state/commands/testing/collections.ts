@@ -135,6 +135,9 @@ export class OracleSet extends OracleCollection implements SetView {
   get encoding(): string {
     return this.converted ? "hashtable" : this.isListed ? "listpack" : "intset";
   }
+  keepsEncodingFor(count: number): boolean {
+    return this.converted || count <= (this.isListed ? setEntriesMax : intsetEntriesMax);
+  }
   beginAdds(count: number, hasText: boolean): void {
     if (this.length === 0 && hasText) this.isListed = true;
     if (count > (this.isListed ? setEntriesMax : intsetEntriesMax)) this.converted = true;

@@ -38,6 +38,7 @@ const aheadInBothOrdersMax = 100;
 interface Loadable {
   readonly length: number;
   /** @returns true if any page was not in memory. */
+  readonly isResident: boolean;
   load(from: number, count: number): boolean;
 }
 
@@ -47,6 +48,7 @@ interface Loadable {
  * earlier calls have already loaded the nearer ones.
  */
 function loadRemoved(view: Loadable, from: number, count: number, aheadWanted: number): void {
+  if (view.isResident) return;
   view.load(from, count);
   const ahead = Math.min(aheadWanted, from === 0 ? view.length - count : from);
   if (ahead <= 0) return;
@@ -241,6 +243,9 @@ export class DryRunSet extends DryRunView<StoredSet> implements SetView {
   }
   scan(cursor: bigint, count: number, visitor: MemberVisitor): bigint {
     return this.view.scan(cursor, count, visitor);
+  }
+  keepsEncodingFor(count: number): boolean {
+    return this.view.keepsEncodingFor(count);
   }
   beginAdds(): void {}
   add(member: Uint8Array): boolean {

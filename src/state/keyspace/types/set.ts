@@ -34,12 +34,17 @@ export class StoredSet extends CollectionView implements SetView {
     return number.setInteger(bytes) && tree.find(number.prefix, number.bytes, 0, number.end);
   }
 
+  keepsEncodingFor(count: number): boolean {
+    const { intsetEntries, setEntries } = this.limits;
+    return this.isConverted || count <= (this.isIntset ? intsetEntries : setEntries);
+  }
+
   beginAdds(count: number, hasText: boolean): void {
     const { intsetEntries, setEntries } = this.limits;
     const isNew = this.id === 0;
     const fitsIntset = this.isIntset && !(isNew && hasText) && count <= intsetEntries;
     const fitsListpack = (isNew || !this.isIntset) && count <= setEntries;
-    if (fitsIntset || this.isConverted || (fitsListpack && !isNew)) return;
+    if (isNew ? fitsIntset || this.isConverted : this.keepsEncodingFor(count)) return;
     this.beginChange(-1);
     if (fitsListpack) toListedSet(this.collection, this.shared.secret);
     else this.convert();

@@ -18,11 +18,6 @@ export class StoredStream extends CollectionView implements StreamView {
   readonly type = typeStream;
   protected readonly newKind = treeKind.stream;
 
-  /** True if all pages of all collections are in memory. */
-  get isResident(): boolean {
-    return this.resident.holds === "all";
-  }
-
   holdName(length: number): void {
     const { budget } = this.resident;
     // A write that lists names after its first change has already listed them before it.

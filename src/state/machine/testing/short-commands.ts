@@ -1,11 +1,11 @@
 /**
- * For tests: random commands around the limits of the fast path. Most are ordinary calls on a few
+ * For tests: random commands around the limits of the encodings. Most are ordinary calls on a few
  * keys, so that collections grow to several pages and shrink again. Texts have one character per
  * byte.
  * @module
  */
 
-export type Words = readonly string[];
+type Words = readonly string[];
 
 const types = ["string", "hash", "list", "set", "zset", "stream"] as const;
 type Type = (typeof types)[number];

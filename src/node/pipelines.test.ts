@@ -1,6 +1,6 @@
-// Goal: clients cannot tell whether the addon ran their commands. Permissions, tracking, events and
-// statistics are the same, and none of these features turns the fast path off.
-// Method: two nodes, one with the addon and one without, get the same pipelines through sockets.
+// Goal: permissions, tracking, events and statistics apply to every command of a pipeline, and
+// clients cannot tell whether a transaction was submitted as a whole.
+// Method: two nodes get the same pipelines through sockets. One queues every transaction.
 // @module-tag real-time
 // @module-tag slow
 import { once } from "node:events";
@@ -8,18 +8,22 @@ import { connect } from "node:net";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { systemClock } from "../platform/process/clock.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { MemoryPageCache } from "../platform/testing/memory-page-cache.ts";
 import { pause } from "../platform/testing/wait.ts";
+import { CacheWarmup } from "../replica/cache-warmup.ts";
 import { Proposer } from "../replica/propose/proposer.ts";
 import { ReadClock } from "../replica/read/read-clock.ts";
 import { encodeRequest } from "../resp/requests.ts";
 import { serveRedis } from "../servers/net/listen.ts";
+import { TransactionSubmitter } from "../servers/redis/connection/transaction-submitter.ts";
+import { RedisServer } from "../servers/redis/server/server.ts";
 import { commands } from "../state/commands/table.ts";
 import type { NodeDeps } from "./open.ts";
 import { openTestNode } from "./testing/harness.ts";
 
 /** Sends commands as one pipeline. @returns everything received up to their last reply. */
 type Send = (...lines: string[]) => Promise<string>;
-type Scenario = (open: () => Promise<Send>) => Promise<string[]>;
+type Scenario = (open: () => Promise<Send>, evictAll: () => Promise<unknown>) => Promise<string[]>;
 
 const closers: (() => unknown)[] = [];
 afterEach(async () => {
@@ -55,25 +59,32 @@ async function play(scenario: Scenario, deps: NodeDeps, disk: MemoryDisk) {
     () => node.close(),
     () => listening.close(),
   );
-  const seen = await scenario(() => openClient(listening.port));
-  return { seen, completed: node.engine.statistics.counters().fastPathCommands };
+  const evictAll = async (): Promise<void> => {
+    await node.engine.evictAll();
+    disk.pageCache = new MemoryPageCache();
+  };
+  return scenario(() => openClient(listening.port), evictAll);
 }
 
-/** @param completedMin - Commands that the addon must have run. @returns what the clients saw. */
-async function compare(completedMin: number, scenario: Scenario, disk = new MemoryDisk()) {
-  const plain = await play(scenario, { nativeEntries: null }, disk.fork({ kind: "kept" }));
-  const fast = await play(scenario, {}, disk);
-  expect(fast.seen).toEqual(plain.seen);
-  expect(plain.completed).toBe(0);
-  expect(fast.completed).toBeGreaterThanOrEqual(completedMin);
-  return fast.seen;
+const run = (scenario: Scenario) => play(scenario, {}, new MemoryDisk());
+
+/** @param wholeCount - The transactions that must have been submitted as a whole. */
+async function compare(wholeCount: number, scenario: Scenario, disk = new MemoryDisk()) {
+  using whole = vi.spyOn(TransactionSubmitter.prototype, "submitWhole").mockReturnValue(false);
+  const expected = await play(scenario, {}, disk.fork({ kind: "kept" }));
+  whole.mockReset();
+  const seen = await play(scenario, {}, disk);
+  expect(seen).toEqual(expected);
+  expect(whole.mock.results.filter(({ value }) => value)).toHaveLength(wholeCount);
+  return seen;
 }
 
+const exec = (...lines: string[]) => ["MULTI", ...lines, "EXEC"];
 const times = (count: number, line: string): string[] => Array.from({ length: count }, () => line);
 
-describe("fast path", { tags: "addon" }, () => {
+describe("pipelines", () => {
   test("a user cannot pass a key pattern or a command rule inside a pipeline", async () => {
-    const [, replies, log, secret] = await compare(20, async (open) => {
+    const [, replies, log, secret] = await run(async (open) => {
       const admin = await open();
       const user = await open();
       const rules = "on >pw ~app:* %R~shared +@all -hdel -@dangerous";
@@ -110,12 +121,12 @@ describe("fast path", { tags: "addon" }, () => {
       const send = await open();
       return [await send("GET token"), await send(...times(8, "GET token"))];
     };
-    const { seen } = await play(scenario, { clock }, disk);
+    const seen = await play(scenario, { clock }, disk);
     expect(seen.join().match(/-TRYAGAIN \[EXPIRY_TIME_UNKNOWN\]/g)).toHaveLength(9);
   });
 
   test("a client that has not authenticated gets nothing", async () => {
-    const [, replies] = await compare(0, async (open) => {
+    const [, replies] = await run(async (open) => {
       const set = await (await open())("SET k v", "CONFIG SET requirepass pw");
       return [set, await (await open())("GET k", "SET k w", "AUTH pw", "GET k")];
     });
@@ -123,7 +134,7 @@ describe("fast path", { tags: "addon" }, () => {
   });
 
   test("reads follow the writes before them, in RESP3 and in the selected database", async () => {
-    await compare(5, async (open) => {
+    const seen = await compare(1, async (open) => {
       const send = await open();
       await send("HELLO 3", "SELECT 2");
       const reads = ["HGETALL h", "ZSCORE z m", "ZRANGE z 0 -1 WITHSCORES", "GET none", "RPOP l"];
@@ -134,10 +145,12 @@ describe("fast path", { tags: "addon" }, () => {
         await send("MULTI", "INCR n", "GET n", "EXEC", "CLIENT REPLY SKIP", "INCR n", "GET n"),
       ];
     });
+    expect(seen[0]).toMatch(/^:1 :1 :2 %1 \$1 f \$1 v ,1.5 .* _ \$1 b -WRONGTYPE/);
+    expect(seen[3]).toBe("+OK +QUEUED +QUEUED *2 :1 $1 1 $1 2 $4 done ");
   });
 
   test("tracking, keyspace events and WATCH all see a change", async () => {
-    const [, , invalidated, events, exec] = await compare(5, async (open) => {
+    const [, , invalidated, events, exec] = await run(async (open) => {
       const writer = await open();
       const cache = await open();
       const subscriber = await open();
@@ -158,7 +171,7 @@ describe("fast path", { tags: "addon" }, () => {
   });
 
   test("command statistics, hits and the slow log count every command", async () => {
-    const [statistics, slow] = await compare(300, async (open) => {
+    const [statistics, slow] = await run(async (open) => {
       const send = await open();
       await send(...times(200, "INCR n"), "LPUSH n x");
       await send(...times(150, "GET n"), "GET none");
@@ -177,7 +190,7 @@ describe("fast path", { tags: "addon" }, () => {
   });
 
   test("writes are refused above maxmemory, even those that would change nothing", async () => {
-    const [replies] = await compare(0, async (open) => {
+    const [replies] = await run(async (open) => {
       const send = await open();
       await send("SADD s m", "CONFIG SET maxmemory 1");
       return [await send("SADD s m", "SET k v", "SISMEMBER s m", "SREM s m")];
@@ -188,7 +201,7 @@ describe("fast path", { tags: "addon" }, () => {
   test("polling a lock that is taken writes no log entry, and counts no hit", async () => {
     const polls = ["SET lock b NX PX 9000", "SET lock b NX", "SET lock b NX GET", "SETNX lock b"];
     polls.push("MSETNX lock b other b", "HSETNX owners lock b", "SET owners b NX");
-    const [replies, before, after, hits] = await compare(20, async (open) => {
+    const [replies, before, after, hits] = await run(async (open) => {
       const send = await open();
       const field = async (name: string) => new RegExp(`${name}:\\d+`).exec(await send("INFO"))![0];
       await send("SET lock a NX", "HSETNX owners lock a");
@@ -202,7 +215,7 @@ describe("fast path", { tags: "addon" }, () => {
   });
 
   test("a poll follows the writes of its connection, and takes a lock that is free", async () => {
-    const [ordered, expired] = await compare(3, async (open) => {
+    const [ordered, expired] = await run(async (open) => {
       const send = await open();
       await send("SET lock a", "HSET owners lock a");
       const polls = (owner: string) => [`SET lock ${owner} NX`, `HSETNX owners lock ${owner}`];
@@ -220,7 +233,7 @@ describe("fast path", { tags: "addon" }, () => {
   test("a poll takes an expired lock while a pending write holds reads back", async () => {
     const { at } = ReadClock.prototype;
     const polls = ["SET a new NX", "SETNX a new", "HSETNX h f new"];
-    const replies = await compare(3, async (open) => {
+    const replies = await run(async (open) => {
       const send = await open();
       const seen: string[] = [];
       for (const poll of polls) {
@@ -241,7 +254,7 @@ describe("fast path", { tags: "addon" }, () => {
   });
 
   test("a poll is refused above maxmemory, as in Redis", async () => {
-    const [replies] = await compare(0, async (open) => {
+    const [replies] = await run(async (open) => {
       const send = await open();
       await send("SET lock a", "CONFIG SET maxmemory 1");
       return [await send("SET lock b NX", "SETNX lock b")];
@@ -249,16 +262,112 @@ describe("fast path", { tags: "addon" }, () => {
     expect(replies).toMatch(/^-OOM.*-OOM/);
   });
 
-  test("a key on disk does not slow down the keys in memory", async () => {
-    const disk = new MemoryDisk();
-    const first = await openTestNode(disk);
-    await first.run("mset", "hot", "10", "cold", "20");
-    await first.node.close();
-    const scenario: Scenario = async (open) => {
+  test("pipelined transactions have the same replies, statistics and slow log", async () => {
+    const [replies, denied] = await compare(4, async (open) => {
       const send = await open();
+      await send("ACL SETUSER app on nopass ~a* +@all", "CONFIG SET slowlog-log-slower-than 0");
+      const all = [
+        ...exec("INCR a", "EXPIRE a 60"),
+        ...exec("GET a", "LPUSH a x", "INCRBY a x", "INCR a", "GET a"),
+        ...exec("INCR a", "NONE"),
+        ...exec("INCR a", "INCR"),
+        ...exec("GET a"),
+        ...exec(),
+        ...exec("SELECT 1", "INCR a", "SELECT 0"),
+        ...exec(...times(130, "INCR a")),
+        ...["WATCH a", "INCR a", ...exec("INCR a"), "MULTI", "INCR a", "DISCARD", "EXEC"],
+      ];
+      const replies = await send(...all);
+      await send("SLOWLOG RESET", ...exec("ZADD az 1 one", "ZCARD az", "ZREMRANGEBYSCORE az 0 7"));
+      const slow = (await send("SLOWLOG GET 100")).match(/Z\w+ \$2 az( \$\d \w+)*/gi)?.join();
+      const denied = await send("AUTH app x", ...exec("INCR a", "INCR b"), ...exec("INCR a"));
+      const counts = (await send("INFO commandstats")).match(
+        /cmdstat_\w+:calls=\d+|\w+_calls=\d+/g,
+      );
+      return [replies, denied, slow?.toUpperCase() ?? "", counts?.join() ?? ""];
+    });
+    expect(replies).toMatch(/^\+OK \+QUEUED \+QUEUED \*2 :1 :1 \+OK/);
+    expect(denied).toMatch(/NOPERM.*EXECABORT.*\*1 :134/);
+  });
+
+  test("a transaction is refused above maxmemory as its commands are queued", async () => {
+    const [refused, freed] = await compare(1, async (open) => {
+      const send = await open();
+      await send(...exec("SET a 1", "SET b 2"), "CONFIG SET maxmemory 1");
+      return [await send(...exec("DEL a", "INCR b")), await send(...exec("DEL a"))];
+    });
+    expect(refused).toMatch(/^\+OK \+QUEUED -OOM.*-EXECABORT/);
+    expect(freed).toMatch(/^\+OK \+QUEUED \*1 :1 /);
+  });
+
+  test("a transaction that the engine refuses is answered in order", async () => {
+    const [replies] = await compare(3, async (open) => {
+      const send = await open();
+      const refused = exec("INCR n", "FT.DROPINDEX index DD");
+      return [await send(...refused, "INCR n", ...refused, ...exec("INCR n"))];
+    });
+    const error = "\\+OK \\+QUEUED \\+QUEUED -EXECABORT[^+:]*:[^+:]*";
+    expect(replies).toMatch(new RegExp(`^${error}:1 ${error}\\+OK \\+QUEUED \\*1 :2 `));
+  });
+
+  test("the reads and scripts of a transaction are tracked, and obey its user's rules", async () => {
+    const script = (key: string) => `EVAL return(redis.call('incr','${key}')) 0`;
+    const [replies, invalidated] = await compare(2, async (open) => {
+      const [send, other] = [await open(), await open()];
+      await other("ACL SETUSER app on nopass ~a* +@all", "SET a1 one");
+      await send("HELLO 3 AUTH app x", "CLIENT TRACKING ON");
+      const replies = await send(...exec("INCR a2", "GET a1"), ...exec(script("a3"), script("b")));
+      await other("SET a1 two", "SET a2 two");
+      return [replies, await send()];
+    });
+    expect(replies).toMatch(/\*2 :1 \$3 one .*\*2 :1 -.*permission/i);
+    expect(invalidated).toMatch(/^>2 \$10 invalidate \*1 \$2 a1 \$4 done/);
+  });
+
+  test("a transaction waits for a key on disk, and later commands follow it", async () => {
+    using _warmUp = vi.spyOn(CacheWarmup.prototype, "start").mockReturnValue();
+    using queued = vi.spyOn(RedisServer.prototype, "queue");
+    const scenario: Scenario = async (open, evictAll) => {
+      const send = await open();
+      await send("MSET hot 10 cold 20 colder 30");
+      await evictAll();
       await send("INCR hot");
-      return [await send(...times(20, "INCR hot"), "INCR cold", ...times(20, "INCR hot"))];
+      queued.mockClear();
+      const cold = exec("INCR hot", "INCR cold", "GET colder");
+      return [await send(...exec("INCR hot"), ...cold, "INCR hot", ...exec("INCR cold"))];
     };
-    expect((await compare(40, scenario, disk))[0]).toContain(":31 :21 :32 ");
+    const [replies] = await compare(3, scenario);
+    expect(replies.replace(/\+\w+ /g, "")).toBe("*1 :12 *3 :13 :21 $2 30 :14 *1 :22 $4 done ");
+    expect(queued).toHaveBeenCalledTimes(3);
+  });
+
+  test("pops of an empty list and additions of existing members write no log entry", async () => {
+    const [replies, before, after, changed] = await run(async (open) => {
+      const send = await open();
+      const index = async () => /applied_index:\d+/.exec(await send("INFO persistence"))![0];
+      await send("SADD s a b", "SADD numbers 1 2");
+      const before = await index();
+      const replies = await send("LPOP l", "RPOP l 2", "SADD s b a", "SADD numbers 2");
+      return [replies, before, await index(), await send("SADD s a c")];
+    });
+    expect([replies, after]).toEqual(["$-1 *-1 :0 :0 $4 done ", before]);
+    expect(changed).toMatch(/^:1 /);
+  });
+
+  test("a pop is logged if its list has expired while a pending write holds reads back", async () => {
+    const { at } = ReadClock.prototype;
+    const [replies] = await run(async (open) => {
+      const send = await open();
+      await send("RPUSH l a");
+      using pending = vi.spyOn(ReadClock.prototype, "at");
+      pending.mockImplementation(function (this: ReadClock) {
+        return at.call(this, 0);
+      });
+      using _expiry = vi.spyOn(Proposer.prototype, "expire").mockReturnValue();
+      await send("PEXPIRE l 5");
+      await pause(20);
+      return [await send("LLEN l", "LPOP l")];
+    });
+    expect(replies).toBe(":1 $-1 $4 done ");
   });
 });
