@@ -20,6 +20,9 @@
 /* A fast reader of a long reply must not keep the thread from serving others. */
 #define SEND_BYTES_MAX (4 * 1024 * 1024)
 
+/* A connection counts as busy after this many receives. */
+#define BUSY_RECEIVES 64
+
 /* OpenSSL's buffers for one record and one short handshake message. */
 #define INCOMPLETE_BYTES (40 * 1024)
 /* Its buffers during a handshake, and the factor by which parsed messages grow. */
@@ -98,6 +101,32 @@ static void continue_handshake(struct tls *tls) {
   clear_errors();
 }
 
+static void leave_busy(struct tls *tls) {
+  if (tls->busy_place != nullptr) *tls->busy_place = nullptr;
+  tls->busy_place = nullptr;
+  tls->receives = 0;
+}
+
+/*
+ * OpenSSL otherwise allocates, zeroes and frees a buffer for each record. The connection that has
+ * been in the ring for longest gives up its place, and returns if it is still busy.
+ */
+static void enter_busy(struct tls *tls) {
+  struct wire_buffers *shared = tls->wire.shared;
+  struct tls **place = &shared->busy[shared->next_busy++ % TLS_BUSY_MAX];
+  struct tls *former = *place;
+  if (former != nullptr) {
+    leave_busy(former);
+    SSL_set_mode(former->ssl, SSL_MODE_RELEASE_BUFFERS);
+    if (!former->is_incomplete && former->wire.error == 0) SSL_free_buffers(former->ssl);
+  }
+  SSL_clear_mode(tls->ssl, SSL_MODE_RELEASE_BUFFERS);
+  /* Since OpenSSL 3.2, only setting a mode passes the modes on to the record layer. */
+  SSL_set_mode(tls->ssl, 0);
+  tls->busy_place = place;
+  *place = tls;
+}
+
 /* Decrypts all received records. Returns the length of their plaintext. */
 static size_t decrypt(struct tls *tls, uint8_t *to, size_t room) {
   const struct wire_buffers *shared = tls->wire.shared;
@@ -126,6 +155,7 @@ int32_t tls_receive(struct tls *tls, uint8_t *to, size_t room) {
   if (received <= 0) return received;
   clear_errors();
   if (!tls->is_established) continue_handshake(tls);
+  else if (tls->busy_place == nullptr && ++tls->receives == BUSY_RECEIVES) enter_busy(tls);
   size_t total = tls->is_established ? decrypt(tls, to, room) : 0;
   wire->shared->input_at = wire->shared->input_end = 0;
   if (wire->error != 0) {
@@ -194,6 +224,7 @@ void tls_close(struct tls *tls, bool orderly) {
     if (!tls->has_ended) wire_receive(wire, TLS_BATCH_BYTES);
     wire->shared->input_end = 0;
   }
+  leave_busy(tls);
   SSL_free(tls->ssl);
   clear_errors();
   free(wire->unsent);

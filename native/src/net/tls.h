@@ -15,12 +15,18 @@
 /* The most plaintext that is encrypted for one system call. */
 #define TLS_BATCH_BYTES (4 * TLS_RECORD_BYTES)
 
+/* The number of connections for which OpenSSL keeps its buffers between requests. */
+#define TLS_BUSY_MAX 256
+
 /* Ciphertext buffers that all connections of a thread share. They are empty between calls. */
 struct wire_buffers {
   BIO_METHOD *method; /* null until first used. */
   size_t input_at, input_end, output_end;
   uint8_t input[TLS_BATCH_BYTES];
   uint8_t output[TLS_BATCH_BYTES + 1024];
+  /* The connections that have most recently turned out to be busy, as a ring. */
+  struct tls *busy[TLS_BUSY_MAX];
+  uint32_t next_busy;
 };
 
 /* The socket below one TLS connection. */
@@ -53,6 +59,8 @@ struct tls {
   size_t unreported;      /* Plaintext that is encrypted, but not yet reported as sent. */
   uint64_t updates_since_ns;
   uint32_t updates; /* KeyUpdate messages since that time. */
+  uint32_t receives;       /* Since it was established, or has last left the ring of busy ones. */
+  struct tls **busy_place; /* null unless it is in that ring. */
 };
 
 /* `key` must be of kind KEY_TLS. */

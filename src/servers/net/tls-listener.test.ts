@@ -489,6 +489,29 @@ function onlyAddon(): void {
     expect(eviction.bytes).toBe(idle);
   });
 
+  test("tls: busy connections survive losing their buffers, even inside a record", async () => {
+    const busy = async (): Promise<TlsClient> => {
+      const client = await open();
+      for (let n = 0; n < 64; n++) {
+        client.raw.write(client.record("PING\r\n"));
+        await once(client.secure, "data");
+      }
+      return client;
+    };
+    const kept = [await busy(), await busy()];
+    (await busy()).raw.destroy();
+    const records = kept.map((client) => client.record("ECHO last\r\n"));
+    kept[0].raw.write(records[0].subarray(0, 9));
+    // Only the latest 256 busy connections keep their buffers.
+    for (let part = 0; part < 8; part++) {
+      const others = await Promise.all(Array.from({ length: 32 }, busy));
+      for (const { raw } of others) raw.destroy();
+    }
+    kept[0].raw.write(records[0].subarray(9));
+    kept[1].raw.write(records[1]);
+    await until(() => kept.every(({ received }) => received.endsWith("$4\r\nlast\r\n")));
+  });
+
   test("tls: a long ClientHello still counts as memory after the handshake", async () => {
     const { eviction } = redis();
     expect([await isServed(await open()), eviction.bytes < 10_000]).toEqual([true, true]);
