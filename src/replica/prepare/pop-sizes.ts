@@ -28,6 +28,8 @@ export class PopSizes {
   /** The largest value that the writes before number `largeEnd` may store. */
   private largeBytes = 0;
   private largeEnd = 0;
+  /** The writes before this number may make a string much longer than their arguments. */
+  private growingEnd = 0;
 
   constructor(databases: Databases, pending: Pending) {
     this.databases = databases;
@@ -41,12 +43,16 @@ export class PopSizes {
   }
 
   private get pendingBytes(): number {
-    const { written, writes } = this.pending;
-    return written - writes < this.largeEnd ? this.largeBytes : 0;
+    return this.applied < this.largeEnd ? this.largeBytes : 0;
+  }
+
+  private get applied(): number {
+    return this.pending.written - this.pending.writes;
   }
 
   /** Call before the write, or its transaction, is proposed. */
   noteWrite(spec: CommandSpec, args: Args): void {
+    if (spec.cost.stringEnd !== undefined) this.growingEnd = this.pending.written + 1;
     const bytes =
       movesValues(spec) || movesElement(spec) ? Number.POSITIVE_INFINITY : args.totalBytes;
     if (bytes <= smallPageBytes) return;
@@ -54,8 +60,9 @@ export class PopSizes {
     this.largeEnd = this.pending.written + 1;
   }
 
-  /** The size of the largest value that may be under the key after the pending writes. */
-  bytesAt(db: number, key: Buffer): number {
+  /** The size of the largest value that a pop may find under the key after the pending writes. */
+  bytesAt(pop: CommandSpec, db: number, key: Buffer): number {
+    if (pop.group === "string" && this.applied < this.growingEnd) return this.nodeBytes;
     const bytes = Math.max(smallPageBytes, this.pendingBytes, this.storedBytes(db, key));
     return Math.min(bytes, this.nodeBytes);
   }

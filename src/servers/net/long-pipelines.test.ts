@@ -135,6 +135,24 @@ test.each([
   expect(countLong(await Promise.all(replies))).toBe(400);
 });
 
+test.each(["setrange KEY 999999 x", "setbit KEY 7999999 1", "bitfield KEY set u8 7999992 1"])(
+  "long pipelines: no string is lost that a pending %s makes long",
+  async (text) => {
+    const { client } = await smallGroup(0);
+    await client.call(`set report ${large}`);
+    const pairs = Array.from(
+      { length: 20 },
+      (_, n) => `${text.replace("KEY", `s${n}`)}; getdel s${n}`,
+    );
+    const replies = client.sendAll([
+      ...repeated("lpop none", 20),
+      ...repeated(pairs.join("; "), 1),
+    ]);
+    const popped = (await Promise.all(replies)).filter((reply) => String(reply).length === 1e6);
+    expect(popped).toHaveLength(20);
+  },
+);
+
 test("long pipelines: the first round allows for the longest string", async () => {
   const { group, client } = await smallGroup(0);
   group.servers[0].totalOutput.bytesMax = 32 << 20;
