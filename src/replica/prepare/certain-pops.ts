@@ -17,20 +17,22 @@ import { movesElement, movesValues } from "./pop-sizes.ts";
 
 /** With more pending writes, looking at them would take longer than waiting for them. */
 const examinedMax = 2048;
-const onlyAdding = new Set(["lpush", "rpush", "lpushx", "rpushx", "zadd", "zincrby"]);
 const all = Number.POSITIVE_INFINITY;
 
-/** What will be left of a key once `written` writes have been applied. */
+/** What is left of a key after the first `count` writes of the open batch, which end at `at`. */
 interface Remainder {
   readonly name: string;
   readonly elements: number;
-  readonly written: number;
+  readonly count: number;
+  readonly at: number;
+  /** The number of writes before that batch, which identifies it. */
+  readonly earlier: number;
 }
 
 export class CertainPops {
   private readonly machine: StateMachine;
   private readonly proposer: Proposer;
-  /** Saves a pipeline from examining its own pops again and again. */
+  /** Saves a pipeline from examining the same writes again and again. */
   private last: Remainder | null = null;
 
   constructor(machine: StateMachine, proposer: Proposer) {
@@ -40,33 +42,39 @@ export class CertainPops {
 
   /** Call right after the blocking command has been proposed. */
   isCertain(spec: CommandSpec, db: number, args: Args): boolean {
-    const { waits, cost } = spec;
-    if (waits === undefined || waits.type === "stream" || this.machine.midEntry) return false;
-    const parsed = spec.parse(args);
-    const keys = waits.keys(parsed);
-    const pops = cost.pops?.(parsed) ?? 1;
-    const { written, writes } = this.proposer;
-    // Unless its pop is still pending, another leader may have changed the key since.
-    const last = writes > 1 && this.last?.written === written - 1 ? this.last : null;
-    for (const key of keys) {
+    const { waits } = spec;
+    const { unapplied, written } = this.proposer;
+    if (waits === undefined || waits.type === "stream") return false;
+    if (unapplied === null || this.machine.midEntry) return false;
+    const open = unapplied.at(-1) as PendingBatch;
+    const { count, at } = open.writer;
+    const earlier = written - count;
+    const last = this.last?.earlier === earlier && this.last.count > 0 ? this.last : null;
+    for (const key of waits.keys(spec.parse(args))) {
       const name = `${db} ${waits.type} ${key.toString("latin1")}`;
       const elements =
-        last?.name === name ? last.elements - pops : this.remainderOf(db, waits.type, key);
+        last?.name === name
+          ? last.elements - takenBy(open, key, last.at)
+          : this.remainderOf(db, waits.type, key, unapplied);
       if (elements < 0) continue;
-      this.last = { name, elements, written };
+      this.last = { name, elements, count, at, earlier };
       return true;
     }
     return false;
   }
 
   /** The least number of elements after all pending writes; negative if they may not suffice. */
-  private remainderOf(db: number, type: "list" | "zset", key: Buffer): number {
+  private remainderOf(
+    db: number,
+    type: "list" | "zset",
+    key: Buffer,
+    batches: PendingBatch[],
+  ): number {
     const { databases } = this.machine;
     const { resident } = databases;
     const id = resident.peek(databases.ids[db], key, 0, key.length, 0);
     if (id <= 0 || resident.entries.expireAt(id) !== 0) return -1;
-    const batches = this.proposer.writes > examinedMax ? null : this.proposer.unapplied;
-    if (batches === null) return -1;
+    if (this.proposer.writes > examinedMax) return -1;
     const length = databases.execution.inspect(this.machine.timeMs, () => {
       databases.beginCommand(false, false);
       const database = databases.database(db);
@@ -77,11 +85,15 @@ export class CertainPops {
   }
 }
 
-/** The most elements that a batch can take from a key with this name, in any database. */
-function takenBy(batch: PendingBatch, key: Buffer): number {
+/**
+ * The most elements that a batch can take from a key with this name, in any database.
+ * @param from - The offset of the first command that counts.
+ */
+function takenBy(batch: PendingBatch, key: Buffer, from = 0): number {
   if (batch.isControl) return all;
   const reader = new BatchDecoder();
   reader.skipHeader(batch.writer.buffer, 1, batch.writer.at);
+  reader.at = Math.max(reader.at, from);
   let taken = 0;
   /** The number of commands that are left in the current transaction. */
   let inner = 0;
@@ -107,7 +119,7 @@ function takenByCommand(reader: BatchDecoder, key: Buffer, isInTransaction: bool
     isNamed = ends[n] - starts[n] === key.length && key.compare(buffer, starts[n], ends[n]) === 0;
   if (!isNamed) return 0;
   if (spec === undefined) return all;
-  if (onlyAdding.has(spec.name)) return 0;
+  if (spec.cost.onlyAdds) return 0;
   if (movesElement(spec)) return 1;
   // A blocking command that may wait has the number of its wait as its last argument.
   const count = spec.waits === undefined || isInTransaction ? argc : argc - 1;

@@ -31,6 +31,8 @@ test.each([
 test.each([
   "lpop jobs 2",
   "blpop jobs 0; brpop jobs 0",
+  "blpop jobs 0; rpush jobs x; lpop jobs 2",
+  "blpop jobs 0; flushall",
   "blmpop 0 1 jobs left count 5",
   "lmove jobs other left left; rpoplpush jobs other",
   "multi; blpop jobs 0; lpop jobs; exec",
@@ -50,7 +52,8 @@ test.each([
     if (!isOwn) void other.sendAll(lines(text));
     const replies = client.sendAll(isOwn ? [...lines(text), ...pipeline] : pipeline);
     await pause(1000);
-    const [length, later] = [await other.call("llen jobs"), await other.call("exists later")];
+    const length = await other.call("llen jobs");
+    const later = await other.call("exists later");
     // The other client's second pop may have come too late.
     if (!isOwn && text.startsWith("blpop")) continue;
     expect([length, later]).toEqual(["0", "0"]);

@@ -15,6 +15,7 @@ export const lpushx = defineCommand<Elements>({
   flags: ["write", "denyoom", "fast"],
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW insert" }],
+  cost: { onlyAdds: true },
   preload: { elements: "head", isShort: always, appends: always },
   group: "list",
   since: "2.2.0",

@@ -15,6 +15,7 @@ export const rpush = defineCommand<Elements>({
   flags: ["write", "denyoom", "fast"],
   keys: { first: 1, last: 1, step: 1 },
   keySpecs: [{ flags: "RW insert" }],
+  cost: { onlyAdds: true },
   preload: { elements: "tail", isShort: always, appends: always },
   group: "list",
   since: "1.0.0",

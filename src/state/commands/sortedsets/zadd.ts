@@ -19,6 +19,7 @@ export const zadd = defineCommand<Addition>({
   keySpecs: [{ flags: "RW update" }],
   // With INCR the reply is the score. Redis requires only write permission.
   keyFlags: (args) => (increments(args) ? "RW access update" : "RW update"),
+  cost: { onlyAdds: true },
   preload: { elements: { first: 2, step: 2, isFromEnd: true }, isShort: always },
   group: "sorted-set",
   since: "1.2.0",

@@ -16,6 +16,7 @@ export const zincrby = defineCommand<Addition>({
   arity: 4,
   flags: ["write", "denyoom", "fast"],
   keys: { first: 1, last: 1, step: 1 },
+  cost: { onlyAdds: true },
   preload: { elements: { first: 2, step: 2 }, isShort: always },
   group: "sorted-set",
   since: "1.2.0",
