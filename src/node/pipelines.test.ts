@@ -290,6 +290,37 @@ describe("pipelines", () => {
     expect(denied).toMatch(/NOPERM.*EXECABORT.*\*1 :134/);
   });
 
+  test("transactions that only read see the writes before them, also on cold keys", async () => {
+    const reads = exec("GET a", "LLEN a", "HGETALL h");
+    const [idle, behind, cold] = await compare(4, async (open, evictAll) => {
+      const send = await open();
+      await send("SET a 1", "HSET h f v");
+      const idle = await send(...reads, ...reads);
+      const behind = await send("INCR a", ...reads);
+      await evictAll();
+      return [idle, behind, await send(...reads, ...exec())];
+    });
+    expect(idle).toMatch(/(\*3 \$1 1 -WRONGTYPE.* \*2 \$1 f \$1 v .*){2}/);
+    expect(behind).toMatch(/\*3 \$1 2 -WRONGTYPE/);
+    expect(cold).toMatch(/\*3 \$1 2 -WRONGTYPE.* \*2 \$1 f \$1 v \+OK \*0/);
+  });
+
+  test.each([250, 300, 5000])(
+    "the commands after one with %i values are the right ones",
+    async (count) => {
+      const [replies] = await compare(count < 256 ? 3 : 1, async (open) => {
+        const send = await open();
+        const long = `RPUSH l${" x".repeat(count)}`;
+        const first = exec("SET a 1", "INCR n");
+        return [await send(...first, ...exec(long, "DEL a"), ...exec(long, "LLEN l", "INCR n"))];
+      });
+      const lengths = `:${2 * count} :${2 * count}`;
+      expect(replies.replace(/\+\w+ /g, "")).toBe(
+        `*2 :1 *2 :${count} :1 *3 ${lengths} :2 $4 done `,
+      );
+    },
+  );
+
   test("a transaction is refused above maxmemory as its commands are queued", async () => {
     const [refused, freed] = await compare(1, async (open) => {
       const send = await open();
@@ -310,10 +341,11 @@ describe("pipelines", () => {
     expect(replies).toMatch(new RegExp(`^${error}:1 ${error}\\+OK \\+QUEUED \\*1 :2 `));
   });
 
-  test("the reads and scripts of a transaction are tracked, and obey its user's rules", async () => {
+  test("the reads and scripts of a transaction are tracked and checked", async () => {
     const script = (key: string) => `EVAL return(redis.call('incr','${key}')) 0`;
     const [replies, invalidated] = await compare(2, async (open) => {
-      const [send, other] = [await open(), await open()];
+      const send = await open();
+      const other = await open();
       await other("ACL SETUSER app on nopass ~a* +@all", "SET a1 one");
       await send("HELLO 3 AUTH app x", "CLIENT TRACKING ON");
       const replies = await send(...exec("INCR a2", "GET a1"), ...exec(script("a3"), script("b")));
@@ -354,7 +386,7 @@ describe("pipelines", () => {
     expect(changed).toMatch(/^:1 /);
   });
 
-  test("a pop is logged if its list has expired while a pending write holds reads back", async () => {
+  test("a pop is logged if its list expires while a pending write holds reads back", async () => {
     const { at } = ReadClock.prototype;
     const [replies] = await run(async (open) => {
       const send = await open();

@@ -36,6 +36,8 @@ interface Parts {
   readonly order: ReplyQueue;
   readonly window: ReplyWindow;
   readonly diskWait: DiskWait;
+  /** If it returns false, the connection must wait for a barrier before it reads. */
+  confirmLeadership(): boolean;
 }
 
 /** All connections share it, because one command runs at a time. */
@@ -124,7 +126,8 @@ export class TransactionSubmitter {
       const beginMs = calls > 0 ? server.host.clock.monotonicMs() : 0;
       this.skipWhole(multi, exec);
       if (calls > 0) server.timed(client, multi, args, beginMs, calls);
-      if (this.execWhole(exec) === "waiting") this.queueWhole(exec);
+      if (!whole.writes && !this.parts.confirmLeadership()) this.queueWhole(exec, "barrier");
+      else if (this.execWhole(exec) === "waiting") this.queueWhole(exec, "disk");
       else if (this.parts.order.isFull) client.awaitOrder();
       return true;
     } finally {
@@ -136,6 +139,7 @@ export class TransactionSubmitter {
   private admitWhole(): boolean {
     const { server, client } = this;
     const { order, window } = this.parts;
+    if (!whole.writes) return order.idle && !client.fallsBehind();
     const longReplies = countLongReplies(whole.commands);
     const popBytes = longReplies > 0 ? window.popBytesOfAll(whole.commands) : 0;
     if (longReplies > 0 && !order.idle && !window.requestRoom(popBytes)) return false;
@@ -165,6 +169,7 @@ export class TransactionSubmitter {
     let outcome: WriteOutcome = "answered";
     try {
       outcome = this.exec(whole.commands, noWatches);
+      if (outcome !== "waiting" && this.isAudited) auditQueued(server, client, whole.commands);
     } catch (error) {
       const text = server.errorText(error);
       server.countError(exec, text);
@@ -172,14 +177,13 @@ export class TransactionSubmitter {
       else order.deferReply((reply) => reply.error(text), client.writer.resp3, 0);
     }
     if (outcome === "waiting") return outcome;
-    if (outcome === "proposed" && this.isAudited) auditQueued(server, client, whole.commands);
     exec.stats.calls++;
     if (calls > 0) server.timed(client, exec, whole.execArgs, beginMs, calls);
     return outcome;
   }
 
-  /** Queues the commands after all, because EXEC must wait for the disk. */
-  private queueWhole(exec: TableEntry): void {
+  /** Queues the commands after all, because EXEC must wait. */
+  private queueWhole(exec: TableEntry, reason: PauseReason): void {
     const { server, client } = this;
     const transaction = newTransaction(client.session.db);
     for (const { spec, args } of whole.commands) {
@@ -189,6 +193,6 @@ export class TransactionSubmitter {
     }
     client.session.transaction = transaction;
     client.refresh();
-    client.waitWith("disk", exec, whole.execArgs);
+    client.waitWith(reason, exec, whole.execArgs);
   }
 }

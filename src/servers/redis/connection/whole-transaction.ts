@@ -17,6 +17,8 @@ import { isPlainData } from "./command-checks.ts";
 /** A longer transaction is queued command by command. */
 const commandsMax = 128;
 const bytesMax = 64 * 1024;
+/** So is one with a longer command, because the arrays of offsets are kept. */
+const wordsMax = 256;
 const noBytes = Buffer.alloc(0);
 
 interface FoundCommand extends QueuedCommand {
@@ -30,6 +32,8 @@ interface FoundCommand extends QueuedCommand {
 export class WholeTransaction {
   /** The commands between MULTI and EXEC. */
   commands: readonly QueuedCommand[] = [];
+  /** True if one of them writes. */
+  writes = false;
   /** Parses ahead of the connection's parser. */
   private readonly parser = new RespParser();
   private readonly found: FoundCommand[] = [];
@@ -49,12 +53,12 @@ export class WholeTransaction {
 
   /**
    * Looks at the commands after MULTI. `release` must follow.
-   * @returns the entry of EXEC; null if the transaction is incomplete, has no write, or needs more.
+   * @returns the entry of EXEC; null if the transaction is incomplete, or needs more checks.
    */
   find(server: ConnectionServer, session: Session, received: RespParser): TableEntry | null {
     const { ahead, aheadAt, aheadEnd } = received;
     const { user, db } = session;
-    let writes = false;
+    this.writes = false;
     this.parser.feed(ahead, aheadAt, Math.min(aheadEnd, aheadAt + bytesMax));
     while (this.count <= commandsMax) {
       const command = this.parseNext(ahead);
@@ -65,10 +69,10 @@ export class WholeTransaction {
       if (!isPermitted(session, entry, args)) return null;
       if (entry.name === "exec") {
         this.commands = this.lists[this.count - 1] ??= this.found.slice(0, this.count - 1);
-        return writes ? entry : null;
+        return entry;
       }
       if (!isPlainData(entry) || mayWait(server, entry.spec as CommandSpec)) return null;
-      writes ||= entry.isWrite;
+      this.writes ||= entry.isWrite;
       command.spec = entry.spec;
       command.db = db;
       command.user = user.unrestricted ? null : user.name;
@@ -83,9 +87,10 @@ export class WholeTransaction {
     this.found[this.count] ??= newCommand();
     const command = this.found[this.count++];
     const { args } = command;
-    parser.starts = args.starts;
-    parser.ends = args.ends;
-    if (!parser.next() || parser.buffer !== ahead) return null;
+    if (!parser.next() || parser.buffer !== ahead || parser.argc > wordsMax) return null;
+    // The command takes the offsets, and the parser gets its former arrays for the next one.
+    [args.starts, parser.starts] = [parser.starts, args.starts];
+    [args.ends, parser.ends] = [parser.ends, args.ends];
     args.buffer = ahead;
     args.count = parser.argc - 1;
     return command;
