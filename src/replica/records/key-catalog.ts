@@ -6,6 +6,7 @@
  * @module
  */
 
+import { copyBytes } from "../../base/bytes.ts";
 import { isStrongroomError } from "../../base/errors.ts";
 import { makeRoom, noteGarbage } from "../../base/garbage.ts";
 import { shortNameBytesMax, stepNamesBytes } from "../../base/long-names.ts";
@@ -13,7 +14,6 @@ import type { PhysicalKeys } from "../../crypto/physical-keys.ts";
 import type { KeyCatalog, ScanPage } from "../../state/keyspace/api.ts";
 import type { MemberVisitor } from "../../state/keyspace/collections.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
-import { copyBytes } from "../../state/keyspace/pages/page/layout.ts";
 import { flag, pinned } from "../../state/keyspace/resident/entries.ts";
 import { expirySecondsMax } from "../../state/keyspace/resident/ports.ts";
 import type { Store, VisitRoot } from "../../storage/store/store.ts";

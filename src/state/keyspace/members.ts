@@ -3,12 +3,14 @@
  * bytes lie in one buffer.
  * @module
  */
+
+import { copyBytes } from "../../base/bytes.ts";
 import { makeRoom, noteGarbage } from "../../base/garbage.ts";
 import { type Budget, keptTextUnits, mapUnits } from "./budget.ts";
 import { ByteStrings } from "./byte-strings.ts";
 import type { HashSecret } from "./pages/hash.ts";
 import { hashOf } from "./pages/order.ts";
-import { compareBytes, copyBytes } from "./pages/page/layout.ts";
+import { compareBytes } from "./pages/page/layout.ts";
 
 const firstBytes = 128;
 

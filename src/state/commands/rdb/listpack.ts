@@ -11,9 +11,8 @@
  *     f0 + u32            string
  * @module
  */
-import { ByteWriter } from "../../../base/bytes.ts";
+import { ByteWriter, copyBytes } from "../../../base/bytes.ts";
 import { Slices } from "../../keyspace/byte-strings.ts";
-import { copyBytes } from "../../keyspace/pages/page/layout.ts";
 import { parseInt64 } from "../args.ts";
 import { addDecimal } from "./decimals.ts";
 import { elementsMax } from "./strings.ts";

@@ -4,8 +4,9 @@
  * are checked.
  * @module
  */
+
+import { copyBytes } from "../../../base/bytes.ts";
 import { Slices } from "../../keyspace/byte-strings.ts";
-import { copyBytes } from "../../keyspace/pages/page/layout.ts";
 import { namesHashOf, newEntry } from "../../keyspace/streams/entry.ts";
 import { compareIds, idBytes } from "../../keyspace/streams/ids.ts";
 import type { StreamNode } from "../../keyspace/streams/records.ts";

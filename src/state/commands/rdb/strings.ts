@@ -5,10 +5,9 @@
  * @module
  */
 
-import { ByteWriter } from "../../../base/bytes.ts";
+import { ByteWriter, copyBytes } from "../../../base/bytes.ts";
 import { commandPrice } from "../../keyspace/budget.ts";
 import type { Slices } from "../../keyspace/byte-strings.ts";
-import { copyBytes } from "../../keyspace/pages/page/layout.ts";
 import { asBuffer } from "../../keyspace/types/view.ts";
 import { parseInt64 } from "../args.ts";
 import { stringBytesMax } from "../limits.ts";

@@ -7,7 +7,7 @@
  * values are stored as they are.
  * @module
  */
-import { copyBytes } from "./page/layout.ts";
+import { copyBytes } from "../../../base/bytes.ts";
 
 const mark = 255;
 export const fieldHeaderBytes = 7;

@@ -4,7 +4,7 @@
  * therefore compared in batches, without a search or an allocation for each.
  * @module
  */
-import { copyBytes } from "../pages/page/layout.ts";
+import { copyBytes } from "../../../base/bytes.ts";
 import { compareIds, copyId, idBytes } from "./ids.ts";
 import { noKey, section } from "./records.ts";
 import type { References } from "./references.ts";

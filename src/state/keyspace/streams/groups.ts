@@ -4,14 +4,13 @@
  * @module
  */
 
-import { getSafe64, putSafe64, putU32 } from "../../../base/bytes.ts";
+import { copyBytes, getSafe64, putSafe64, putU32 } from "../../../base/bytes.ts";
 import type { Features } from "../../../base/feature-level.ts";
 import { type Budget, commandPrice } from "../budget.ts";
 import { Slices } from "../byte-strings.ts";
 import { groupRecordsMax, requireRoom } from "../element-limit.ts";
 import { CommandError } from "../errors.ts";
 import { Members } from "../members.ts";
-import { copyBytes } from "../pages/page/layout.ts";
 import { compareIds, copyId, idBytes, zeroId } from "./ids.ts";
 import { excludeFromPendingRanges, forgetPendingRanges } from "./pending-range.ts";
 import { noKey, section } from "./records.ts";

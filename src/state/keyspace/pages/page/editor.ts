@@ -5,11 +5,11 @@
  * @module
  */
 import { assert } from "../../../../base/assert.ts";
+import { copyBytes } from "../../../../base/bytes.ts";
 import type { PageStore } from "../ports.ts";
 import { PageCopy } from "./copy.ts";
 import {
   capacityOffset,
-  copyBytes,
   countOffset,
   elementEnd,
   headerBytes,

@@ -2,9 +2,11 @@
  * Overflow pages: the byte `overflow`, then the bytes of one long key, value or separator.
  * @module
  */
+
+import { copyBytes } from "../../../../base/bytes.ts";
 import { StrongroomError } from "../../../../base/errors.ts";
 import type { PageStore } from "../ports.ts";
-import { copyBytes, getU48, isReference, overflow } from "./layout.ts";
+import { getU48, isReference, overflow } from "./layout.ts";
 
 export const overflowHeaderBytes = 1;
 

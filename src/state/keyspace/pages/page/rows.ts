@@ -3,9 +3,11 @@
  * because a node may run a bulk command only a few times, and then pays for compiling them.
  * @module
  */
+
+import { copyBytes } from "../../../../base/bytes.ts";
 import type { PageEditor } from "./editor.ts";
 import type { Element, Field } from "./element.ts";
-import { copyBytes, fieldBytes, putLength, slotBytesOf } from "./layout.ts";
+import { fieldBytes, putLength, slotBytesOf } from "./layout.ts";
 
 /** String `n` is `bufferOf(n)[starts[n], ends[n])`. */
 interface Strings {

@@ -4,13 +4,13 @@
  * @module
  */
 import { assert } from "../../../../base/assert.ts";
+import { copyBytes } from "../../../../base/bytes.ts";
 import { noRoom, type PageEditor } from "../page/editor.ts";
 import {
   capacityOffset,
   childCountOffset,
   childPageOffset,
   childPrefixOffset,
-  copyBytes,
   countOffset,
   fieldEnd,
   getU48,

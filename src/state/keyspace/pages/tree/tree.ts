@@ -8,12 +8,12 @@
  * @module
  */
 import { assert } from "../../../../base/assert.ts";
+import { copyBytes } from "../../../../base/bytes.ts";
 import { isStrongroomError } from "../../../../base/errors.ts";
 import { noRoom } from "../page/editor.ts";
 import { Element, type Field, inlineContentBytes } from "../page/element.ts";
 import {
   childCountOffset,
-  copyBytes,
   countOffset,
   fieldBytes,
   fieldBytesMax,
