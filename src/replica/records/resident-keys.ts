@@ -3,7 +3,7 @@
  * from memory needs no keyed hashes.
  * @module
  */
-import { detachBuffer } from "../../base/bytes.ts";
+import { detachBuffer, getU32 } from "../../base/bytes.ts";
 import {
   type EntryTable,
   flag,
@@ -126,8 +126,9 @@ export class EntriesByPhysical {
     return 0;
   }
 
+  /** The buckets are in the order of a scan, which therefore reads the table sequentially. */
   private bucketOf(buffer: Buffer, at: number): number {
-    return (buffer.readInt32LE(at + 4) * ways) & (this.ids.length - 1);
+    return ((getU32(buffer, at) / 2 ** 32) * this.ids.length) & -ways;
   }
 
   /** Returns an entry's bucket, or -1 if the entry is not a key or has no physical key yet. */
