@@ -51,6 +51,7 @@ type WithoutExample =
   | "settings-in-bases"
   | "erased-etcd-files"
   | "stored-policies"
+  | "small-requests"
   | "undivided-slots";
 
 const table: Record<Exclude<Feature, WithoutExample>, Omit<Example, "feature">> = {

@@ -31,6 +31,12 @@ export const toolErrors = {
     kept: "nothing was opened or written",
     todo: "correct the setting; see `strongroom serve --help` and docs/operations/configuration.md",
   },
+  MEMORY_TOO_SMALL: {
+    retryable: false,
+    what: "the memory limit is too low for a new database, so the kernel would kill the node",
+    kept: "nothing was opened or written",
+    todo: "raise the memory limit of the container (docs/operations/configuration.md#memory)",
+  },
   CONFIG_UNWRITABLE: {
     retryable: false,
     what: "the configuration file cannot be replaced",

@@ -25,6 +25,8 @@ export interface BannerFacts {
   readonly context: Pick<CliContext, "environment" | "home">;
   /** True if this start created the database. */
   readonly created: boolean;
+  /** The memory of the machine or container, and what the node accepts with it. */
+  readonly memory?: Readonly<Record<"bytes" | "keysMax" | "valueBytesMax", number>> | undefined;
   /** The number of risks that were logged as warnings. */
   readonly seriousRisks?: number;
 }
@@ -49,6 +51,13 @@ function sqsLines(settings: Settings): string[] {
 
 function sentinelLines({ "sentinel-port": port, "sentinel-name": names }: Settings): string[] {
   return port === 0 ? [] : [`  sentinel  port ${port}, master name ${names.join(" or ")}`];
+}
+
+function memoryLines({ memory }: BannerFacts): string[] {
+  if (memory === undefined) return [];
+  const [all, value] = [memory.bytes, memory.valueBytesMax].map((bytes) => bytes / 2 ** 20);
+  const room = `${memory.keysMax} keys and values of up to ${Number(value.toFixed(2))} MiB`;
+  return [`  memory    ${Math.ceil(all)} MiB, for ${room}`];
 }
 
 function connectLine({ settings, port }: BannerFacts): string {
@@ -117,6 +126,7 @@ export function banner(facts: BannerFacts): string[] {
     `  data      ${facts.dataDir} (${sealed}${facts.created ? ", new and empty" : ""})`,
     ...(settings.appendfsync === "always" ? [] : [`  writes    ${everysecText}`]),
     `  state     ${settings["state-dir"]}`,
+    ...memoryLines(facts),
     ...settings.kek.map((spec) => `  key       ${spec}`),
     ...(status.backup === undefined ? [] : [`  backup    ${status.backup.destination}`]),
     ...plain,

@@ -127,6 +127,8 @@ export interface RiskFacts {
   readonly isImporting?: boolean | undefined;
   readonly hasAuditRules?: boolean | undefined;
   readonly maySwapInPlaintext: boolean;
+  /** See `memoryProblem`. */
+  readonly shortage?: string | null;
   readonly certificates: readonly CertificateExpiry[];
   readonly keyring: Pick<KeyringInfo, "keys">;
   readonly backup: Pick<BackupStatus, "drillMs"> | undefined;
@@ -304,8 +306,14 @@ function optionRisks({ ignored = [] }: RiskFacts): Found {
   return [{ name: "overruled-option", level: "advisory", what, todo: `${todo} (${page})` }];
 }
 
-function memoryRisks({ maySwapInPlaintext }: RiskFacts): Found {
+function memoryRisks({ maySwapInPlaintext, shortage = null }: RiskFacts): Found {
   return [
+    shortage !== null && {
+      name: "little-memory",
+      level: "serious",
+      what: `${shortage}, so the kernel may kill it under load`,
+      todo: "raise the memory limit, and restart the node (docs/operations/configuration.md#memory)",
+    },
     maySwapInPlaintext && {
       name: "swap",
       level: "serious",

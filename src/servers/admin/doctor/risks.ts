@@ -34,6 +34,7 @@ export const riskAreas = {
   "no-drill": "backup",
   "old-feature-level": "service",
   "near-limit": "service",
+  "little-memory": "service",
   "unfinished-import": "service",
 } as const;
 
