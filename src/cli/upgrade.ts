@@ -53,11 +53,16 @@ function render({ nodes, level, changed }: Outcome, rewrites = false): string[] 
   );
   const table = renderTable([["node", "group", "level", "supports up to"], ...rows]);
   const older = nodes.filter((one) => one.levelMax < Math.max(...nodes.map((n) => n.levelMax)));
+  const shrinks = (at: number): boolean => hasFeature(at, "small-requests");
   const lines = [
     changed && `the feature level is now ${level}; older builds can no longer start`,
     rewrites &&
       "the nodes rewrite files of an older format in the background; see `strongroom health`",
     !changed && nodes.some((one) => one.level < level) && `\`upgrade\` would raise it to ${level}`,
+    shrinks(level) &&
+      !nodes.every((one) => shrinks(one.level)) &&
+      "on a node with less than 512 MiB, that lowers the limits of a request " +
+        "(docs/operations/configuration.md#memory)",
     older.length > 0 && `a higher level needs a newer build on: ${older.map((n) => n.nodeId)}`,
   ].filter((line) => line !== false);
   return [...table, "", ...(lines.length > 0 ? lines : [`level ${level} is the newest one`])];

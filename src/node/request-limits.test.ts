@@ -3,6 +3,7 @@
 // @module-tag virtual-time
 // @module-tag slow
 import { afterEach, expect, test } from "vitest";
+import { thisBuild } from "../base/feature-level.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { call } from "../replica/api/call.ts";
 import { Args } from "../state/commands/args.ts";
@@ -90,4 +91,22 @@ test("time: a transaction has one limit, and a short read needs no clock", async
   const before = looks;
   await Promise.all(Array.from({ length: 1000 }, () => node.run("strlen", "none")));
   expect(looks - before).toBeLessThan(50);
+});
+
+test("memory: below 512 MiB, the limits shrink at level 6, and a replay ends alike", async () => {
+  const disk = new MemoryDisk();
+  const options = { ...roomy, valueBytesMax: 2 << 20 };
+  const small = { memoryBytes: 192 << 20, build: { ...thisBuild, initialLevel: 5 } };
+  node = await openTestNode(disk, options, small);
+  expect(await node.run("setrange", "k", "12000000", "x")).toBe(":12000001\r\n");
+  await node.node.raiseFeatureLevel(6);
+  const refusal = /STRING_TOO_LONG.*the limit is 8 MiB, .* at least 216 MiB/;
+  expect(await node.run("setrange", "k", "12000001", "x")).toMatch(refusal);
+  expect(await script("redis.call('append', 'k', 'x')")).toMatch(refusal);
+  expect(await node.run("setrange", "fits", `${(8 << 20) - 1}`, "x")).toBe(`:${8 << 20}\r\n`);
+  const copy = disk.fork({ kind: "kept" });
+  await node.node.close();
+  node = await openTestNode(copy, options, { memoryBytes: 512 << 20 });
+  expect(await node.run("strlen", "k")).toBe(":12000001\r\n");
+  expect(await node.run("append", "k", "x")).toBe(":12000002\r\n");
 });

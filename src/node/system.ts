@@ -109,6 +109,7 @@ export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
       skipping.index = 0;
     },
   };
+  const memory = deps.memoryBytes ?? memoryBytes(disk);
   return {
     options,
     build: deps.build ?? thisBuild,
@@ -123,9 +124,9 @@ export function systemOf(options: NodeOptions, deps: NodeDeps): NodeSystem {
     scheduler,
     primitives: deps.primitives ?? loadPrimitives(),
     nativeEntries: deps.nativeEntries === undefined ? nativeEntries : deps.nativeEntries,
-    settings: new NodeSettings(options, deps.memoryBytes ?? memoryBytes(disk), clock),
+    settings: new NodeSettings(options, memory, clock),
     etcdBytes: deps.etcdBytes ?? 0,
-    scripts: openScripts(),
+    scripts: openScripts(memory),
     observers,
     probe: new CommandProbe(observers),
     alarm: alarmCounts.alarm,

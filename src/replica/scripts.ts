@@ -4,11 +4,12 @@
  * @module
  */
 import { isStrongroomError } from "../base/errors.ts";
+import { valueBytesFor } from "../base/memory-budget.ts";
 import { readLuaFile, sha1Hex, sha256Hex } from "../platform/process/lua-file.ts";
 import { countScripts } from "../state/commands/scripting/stored-scripts.ts";
 import { LuaEngine } from "../state/lua/engine.ts";
 import { luaModule } from "../state/lua/module.ts";
-import { ScriptRuntime } from "../state/lua/runtime.ts";
+import { keptBytesMax, ScriptRuntime } from "../state/lua/runtime.ts";
 import type { WasmModule } from "../state/lua/webassembly.ts";
 import type { Replica } from "./replica.ts";
 
@@ -36,10 +37,11 @@ export async function prepareScripts(replica: Replica): Promise<void> {
   }
 }
 
-export function openScripts(): ScriptRuntime {
+/** @param memoryBytes - Memory of the machine or container. */
+export function openScripts(memoryBytes = Number.POSITIVE_INFINITY): ScriptRuntime {
   const open = (): LuaEngine => {
     compiled ??= luaModule(readLuaFile(), sha256Hex);
     return new LuaEngine(compiled, sha1Hex);
   };
-  return new ScriptRuntime(open, sha1Hex);
+  return new ScriptRuntime(open, sha1Hex, Math.min(keptBytesMax, 2 * valueBytesFor(memoryBytes)));
 }

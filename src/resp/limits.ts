@@ -5,6 +5,7 @@
  * memory beyond its own bytes.
  * @module
  */
+import type { CommandSize } from "./skipper.ts";
 
 /** Shared by all connections. Not readonly, because CONFIG SET changes it. */
 export interface RespLimits {
@@ -22,17 +23,26 @@ export interface RespLimits {
   totalBytes: number;
   /** Maximum size of the commands that are queued because a client is not reading its replies. */
   readonly waitingBytesMax: number;
+  /**
+   * The limits that follow from the node's memory. A command above them is skipped and refused. A
+   * limit that the operator has changed closes the connection instead, as in Redis.
+   */
+  fitting: Readonly<CommandSize> | null;
 }
+
+/** The default of proto-max-bulk-len in Redis. */
+export const usualBulkBytesMax = 512 * 1024 * 1024;
 
 export function defaultRespLimits(): RespLimits {
   return {
     argumentsMax: 1024 * 1024,
-    bulkBytesMax: 512 * 1024 * 1024,
+    bulkBytesMax: usualBulkBytesMax,
     inlineBytesMax: 64 * 1024,
     queryBytesMax: 1024 * 1024 * 1024,
     totalBytesMax: Number.POSITIVE_INFINITY,
     totalBytes: 0,
     waitingBytesMax: 64 * 1024 * 1024,
+    fitting: null,
   };
 }
 

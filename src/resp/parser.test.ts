@@ -2,7 +2,7 @@
 // received bytes, and neither crashes nor hangs on any input.
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { defaultRespLimits } from "./limits.ts";
+import { defaultRespLimits, type RespLimits } from "./limits.ts";
 import { RespParser } from "./parser.ts";
 
 function argumentsOf(parser: RespParser): Buffer[] {
@@ -204,4 +204,55 @@ test("parser: an unfinished command beyond the query limit is refused", () => {
     parser.feed(Buffer.alloc(1000));
   }
   expect(parser.error).toContain("query buffer limit");
+});
+
+function smallParser(changed: Partial<RespLimits> = {}): RespParser {
+  const fitting = { count: 8, bytes: 10_000, valueBytes: 3000 };
+  const limits = { ...defaultRespLimits(), bulkBytesMax: 3000, queryBytesMax: 10_000, fitting };
+  return new RespParser({ ...limits, ...changed });
+}
+
+const values = (...lengths: number[]) => encode(lengths.map((length) => Buffer.alloc(length, "$")));
+
+test.each([
+  [[3, 3001], true],
+  [[3001, 0, 50_000, 2], true],
+  [[3, 3000], false],
+  [Array(9).fill(1), true],
+  [Array(8).fill(1), false],
+  [Array(4).fill(3000), true],
+  [[3000, 3000, 3000, 950], false],
+])("parser: arguments of %j bytes are skipped: %s", (lengths, isSkipped) => {
+  const command = values(...lengths);
+  const input = Buffer.concat([values(4), command, values(1, 2)]);
+  const size = { count: lengths.length, bytes: command.length, valueBytes: Math.max(...lengths) };
+  for (const pieceBytes of [1, 2, 7, 1000, 4096, 5000]) {
+    const parser = smallParser();
+    const counts: number[] = [];
+    for (let at = 0; at < input.length; at += pieceBytes) {
+      parser.feed(input.subarray(at, at + pieceBytes));
+      counts.push(...drain(parser).map(({ length }) => length));
+      expect(parser.heldBytes).toBeLessThan(15_000);
+    }
+    expect([counts, parser.error]).toEqual([[1, isSkipped ? 0 : lengths.length, 2], null]);
+    expect(parser.skipped).toEqual(isSkipped ? size : null);
+  }
+});
+
+test("parser: nothing is skipped for a changed limit, a stranger or malformed input", () => {
+  const errorOf = (parser: RespParser, ...pieces: Buffer[]) => {
+    for (const piece of pieces) {
+      parser.feed(piece);
+      drain(parser);
+    }
+    return parser.error;
+  };
+  expect(errorOf(smallParser({ bulkBytesMax: 2000 }), values(2001))).toMatch(/bulk length/);
+  const long = values(3000, 3000, 3000);
+  const halves = [long.subarray(0, 10), long.subarray(10)];
+  expect(errorOf(smallParser({ queryBytesMax: 5000 }), ...halves)).toMatch(/query buffer/);
+  const stranger = Object.assign(smallParser(), { authenticated: false });
+  expect(errorOf(stranger, values(20_000))).toMatch(/unauthenticated/);
+  for (const text of ["*1\r\n$536870913\r\n", "*9\r\n$1\r\na\r\n+a\r\n", `*9\r\n$${"1".repeat(20)}`])
+    expect(errorOf(smallParser(), Buffer.from(text))).toMatch(/invalid bulk length/);
 });

@@ -1,28 +1,39 @@
 /**
- * Plays the smallest supported container, which has 1 GiB. The node gets the settings and the heap
- * that it would choose there, and its recorded peak size stands in for the OOM killer.
+ * Plays a container with a memory limit. The node is shown that limit, and its recorded peak size
+ * stands in for the OOM killer.
  * @module
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { expect } from "vitest";
-import { cacheBytesFor, searchBytesFor, valueBytesFor } from "../../src/base/memory-budget.ts";
+import { isSmall, valueBytesFor } from "../../src/base/memory-budget.ts";
 import { MemoryLimits } from "../../src/state/keyspace/memory-limits.ts";
 import type { Argument } from "../support/resp.ts";
 import { Server, temporaryFolder } from "../support/server.ts";
 
 export const mebibyte = 1 << 20;
-const containerBytes = 1024 * mebibyte;
-export const cacheBytes = cacheBytesFor(containerBytes);
-export const limits = new MemoryLimits(valueBytesFor(containerBytes));
+/** What the kernel charges a small container besides anonymous memory: code and page tables. */
+const marginMib = 24;
+
+export function limitsIn(mib: number): MemoryLimits {
+  const valueBytes = valueBytesFor(mib * mebibyte);
+  return new MemoryLimits(valueBytes, valueBytes);
+}
+
+/** The environment in which a node sees this much memory, without a cgroup of its own. */
+export function shownMemory(mib: number) {
+  const source = `import os from "node:os"; import { syncBuiltinESMExports } from "node:module";
+    os.totalmem = () => ${mib * mebibyte}; syncBuiltinESMExports();`;
+  return { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(source)}` };
+}
 
 export type Command = readonly Argument[];
 
 export const times = <Item>(length: number, make: (n: number) => Item): Item[] =>
   Array.from({ length }, (_, n) => make(n));
 
-const filler = Buffer.alloc(limits.valueBytesMax, "x");
+const filler = Buffer.alloc(limitsIn(1024).valueBytesMax, "x");
 export const bytes = (length: number): Buffer => filler.subarray(0, length);
 
 const endMark = "end of the replies";
@@ -81,18 +92,33 @@ export class Container {
   readonly aclFile = join(temporaryFolder(), "users.acl");
   private readonly connections: Connection[] = [];
   private writes = 0;
-  private readonly server = new Server({
-    environment: { NODE_OPTIONS: `--max-old-space-size=${containerBytes / mebibyte / 2}` },
-    flags: [
-      ...["--cache-bytes", cacheBytes, "--value-bytes-max", limits.valueBytesMax],
-      // Without a time limit, a read gets as far on a busy machine as on a fast one.
-      ...["--search-bytes-max", searchBytesFor(containerBytes), "--busy-reply-threshold", 0],
-      ...["--aclfile", this.aclFile],
-    ].map(String),
-  });
+  readonly mib: number;
+  readonly limits: MemoryLimits;
+  private readonly server: Server;
+  private anonymousMib = 0;
+  private sampler: NodeJS.Timeout | undefined;
 
-  constructor() {
+  constructor(mib: number) {
+    this.mib = mib;
+    this.limits = limitsIn(mib);
+    const environment = shownMemory(mib);
+    environment.NODE_OPTIONS += ` --max-old-space-size=${Math.max(mib / 2, 256)}`;
+    // Without a time limit, a read gets as far on a busy machine as on a fast one.
+    const flags = ["--busy-reply-threshold", "0", "--aclfile", this.aclFile];
+    this.server = new Server({ environment, flags });
     writeFileSync(this.aclFile, "", { mode: 0o600 });
+  }
+
+  private statusMib(field: string): number {
+    const status = readFileSync(`/proc/${this.server.process?.child.pid}/status`, "latin1");
+    return Math.ceil(Number(new RegExp(`${field}:\\s+(\\d+)`).exec(status)?.[1] ?? 0) / 1024);
+  }
+
+  /** The kernel records only the peak with the program's files, most of which it could drop. */
+  private sample(): void {
+    const { pid, exitCode, signalCode } = this.server.process?.child ?? {};
+    if (pid !== undefined && exitCode === null && signalCode === null)
+      this.anonymousMib = Math.max(this.anonymousMib, this.statusMib("RssAnon"));
   }
 
   /** The connection stays open until `disconnect`. */
@@ -117,9 +143,10 @@ export class Container {
     const { process } = this.server;
     const reply = await this.send([["INCR", "writes"]]);
     expect(reply, `${step}\n${process?.output.slice(-3000)}`).toContain(`:${++this.writes} `);
-    const status = readFileSync(`/proc/${process?.child.pid}/status`, "latin1");
-    const peakMib = Math.ceil(Number(/VmHWM:\s+(\d+)/.exec(status)?.[1]) / 1024);
-    expect.soft(peakMib, `MiB for ${step}`).toBeLessThanOrEqual(containerBytes / mebibyte);
+    const peakMib = this.sampler ? this.anonymousMib + marginMib : this.statusMib("VmHWM");
+    if (globalThis.process.env.PEAKS) console.log(`PEAK ${peakMib} ${step}`);
+    expect.soft(peakMib, `MiB for ${step}`).toBeLessThanOrEqual(this.mib);
+    this.anonymousMib = 0;
     // See proc_pid_clear_refs(5): this resets the peak.
     writeFileSync(`/proc/${process?.child.pid}/clear_refs`, "5");
   }
@@ -127,6 +154,7 @@ export class Container {
   /** Kills the node if it is running, starts it, and waits until it has built its indexes. */
   async restart(): Promise<void> {
     await this.kill();
+    if (isSmall(this.mib * mebibyte)) this.sampler = setInterval(() => this.sample(), 2);
     await this.server.start();
     await this.indexed();
   }
@@ -141,6 +169,7 @@ export class Container {
   }
 
   kill(): Promise<void> {
+    clearInterval(this.sampler);
     this.disconnect();
     return this.server.kill();
   }

@@ -6,9 +6,10 @@
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { expect } from "vitest";
+import { cacheBytesFor } from "../../src/base/memory-budget.ts";
 import { cursorsMax } from "../../src/state/search/aggregation/cursors.ts";
 import { searchLimits } from "../../src/state/search/schema/definition.ts";
-import { bytes, type Command, type Container, cacheBytes, limits, times } from "./container.ts";
+import { bytes, type Command, type Container, mebibyte, times } from "./container.ts";
 
 export type Loads = Readonly<Record<string, (node: Container) => Promise<void>>>;
 
@@ -42,12 +43,17 @@ const creation = (name: string, ...rest: Command): Command => [
 ];
 const fields = (count: number, type: string): Command =>
   times(count, (n) => `v AS v${n} ${type}`.split(" ")).flat();
-const names = (client: number): string[] => times(100_000, (n) => `${client}:${n}`.padEnd(250));
+const names = ({ limits }: Container, client: number): string[] =>
+  times(limits.temporaryMax / 2048, (n) => `${client}:${n}`.padEnd(250));
 
 export const dataLoads: Loads = {
   async "a full cache"(node) {
     const size = 16_000;
-    const writes = times(cacheBytes / size, (n) => ["SET", `cached:${n}`, bytes(size)]);
+    const writes = times(cacheBytesFor(node.mib * mebibyte) / size, (n) => [
+      "SET",
+      `cached:${n}`,
+      bytes(size),
+    ]);
     expect(await node.send(writes)).not.toMatch(/-|closed/);
   },
   async "the most users"(node) {
@@ -104,7 +110,10 @@ export const searchLoads: Loads = {
 /** These loads end when their clients disconnect. */
 export const clientLoads: Loads = {
   async "unread replies"(node) {
-    const read = ["MGET", ...times(16, () => "mebibyte")];
+    const read = [
+      "MGET",
+      ...times(Math.min(16, node.limits.temporaryMax / mebibyte / 2), () => "mebibyte"),
+    ];
     await fill(/REPLY_TOO_LARGE/, async () => {
       const client = node.connect();
       client.write([read]);
@@ -113,7 +122,7 @@ export const clientLoads: Loads = {
     });
   },
   async "incomplete commands"(node) {
-    const size = limits.valueBytesMax / 2;
+    const size = node.limits.valueBytesMax / 2;
     let replies = "";
     await fill(/Protocol error|closed/, async () => {
       const { socket } = node.connect();
@@ -125,8 +134,8 @@ export const clientLoads: Loads = {
       return replies;
     });
   },
-  "watched keys": (node) => crowd(node, (n) => [["WATCH", ...names(n)]]),
-  subscriptions: (node) => crowd(node, (n) => [["SUBSCRIBE", ...names(n)]]),
+  "watched keys": (node) => crowd(node, (n) => [["WATCH", ...names(node, n)]]),
+  subscriptions: (node) => crowd(node, (n) => [["SUBSCRIBE", ...names(node, n)]]),
   async "the most connections"(node) {
     // The other loads and the requests need a few of the 10,000.
     for (let n = 0; n < 99; n++) {

@@ -6,18 +6,18 @@
 import { entryBytesFor } from "../../src/base/memory-budget.ts";
 import { defaultRespLimits } from "../../src/resp/limits.ts";
 import { documentBytesMax, matchesMax, pathBytesMax } from "../../src/state/json/limits.ts";
-import { bytes, type Command, limits, mebibyte, times } from "./container.ts";
+import type { MemoryLimits } from "../../src/state/keyspace/memory-limits.ts";
+import { bytes, type Command, mebibyte, times } from "./container.ts";
 
 export interface Request {
   readonly name: string;
-  commands(): readonly Command[];
+  commands(limits: MemoryLimits): readonly Command[];
   /** Shows that the request has reached its limit. */
   readonly reply: RegExp;
   /** True if it leaves a log entry that is hard to replay. */
   readonly isLargeEntry?: true;
 }
 
-const { valueBytesMax, requestChangeMax, temporaryMax, scriptReplyMax } = limits;
 const { argumentsMax } = defaultRespLimits();
 
 const repeated = (count: number, ...words: Command): Command => times(count, () => words).flat();
@@ -39,15 +39,15 @@ export const fixtures: readonly Command[] = [
 export const requests: readonly Request[] = [
   {
     name: "the largest value",
-    commands: () => [
+    commands: ({ valueBytesMax }) => [
       ["SET", "k", bytes(valueBytesMax)],
       ["GET", "k"],
     ],
-    reply: new RegExp(`^.OK .${valueBytesMax} `),
+    reply: /^.OK .\d{7,8} x/,
   },
   {
     name: "the longest string",
-    commands: () => [
+    commands: ({ requestChangeMax }) => [
       ["SETRANGE", "k", requestChangeMax - 1, "x"],
       ["GETRANGE", "k", mebibyte, -1],
       ["APPEND", "k", "x"],
@@ -56,37 +56,41 @@ export const requests: readonly Request[] = [
   },
   {
     name: "the longest command",
-    commands: () => [push(temporaryMax)],
+    commands: ({ temporaryMax }) => [push(temporaryMax)],
     reply: /LOG_ENTRY_SIZE.*send smaller commands/,
   },
   {
     name: "the largest log entry",
     isLargeEntry: true,
-    commands: () => [push(entryBytesFor(valueBytesMax))],
+    commands: ({ valueBytesMax }) => [push(entryBytesFor(valueBytesMax))],
     reply: /^:4 /,
   },
   {
     name: "the most arguments",
-    commands: () => [["SADD", "k", ...times(argumentsMax - 2, (n) => n % 1000)]],
+    commands: ({ scale }) => [["SADD", "k", ...times(argumentsMax * scale - 2, (n) => n % 1000)]],
     reply: /^:1000 /,
   },
   {
     name: "the largest transaction",
     isLargeEntry: true,
-    commands: () => [["MULTI"], ...times(95, () => ["RPUSH", "k", bytes(mebibyte)]), ["EXEC"]],
+    commands: ({ temporaryMax }) => [
+      ["MULTI"],
+      ...times(Math.floor(temporaryMax / mebibyte / 2) - 1, () => ["RPUSH", "k", bytes(mebibyte)]),
+      ["EXEC"],
+    ],
     reply: /:94 :95 /,
   },
   {
     name: "the largest reply",
-    commands: () =>
+    commands: ({ valueBytesMax }) =>
       [-1, 1].map((n) => ["MGET", ...repeated((5 * valueBytesMax) / mebibyte + 8 * n, "mebibyte")]),
     reply: /^\*\d+ .*_TOO_LARGE/,
   },
   {
     name: "the most random elements",
-    commands: () => [
+    commands: ({ scale }) => [
       ["HSET", "k", "f", bytes(150)],
-      ["HRANDFIELD", "k", -(2 ** 20), "WITHVALUES"],
+      ["HRANDFIELD", "k", -(2 ** 20) * scale, "WITHVALUES"],
     ],
     reply: /\*2097152 /,
   },
@@ -111,7 +115,7 @@ export const requests: readonly Request[] = [
   },
   {
     name: "the reply of a script",
-    commands: () => [
+    commands: ({ scriptReplyMax }) => [
       script(
         `local t = {} for n = 2, ${scriptReplyMax / mebibyte} do t[n - 1] = ARGV[1] end return t`,
       ),
@@ -120,9 +124,9 @@ export const requests: readonly Request[] = [
   },
   {
     name: "the largest JSON document",
-    commands: () => [
+    commands: ({ scale }) => [
       ["JSON.SET", "k", "$", JSON.stringify(times(64, () => 0))],
-      ["JSON.SET", "k", "$[*]", jsonString(documentBytesMax / 64 - 2)],
+      ["JSON.SET", "k", "$[*]", jsonString((documentBytesMax * scale) / 64 - 2)],
       ["JSON.GET", "k", "$"],
       ["JSON.ARRAPPEND", "k", "$", jsonString(100)],
     ],
@@ -130,8 +134,8 @@ export const requests: readonly Request[] = [
   },
   {
     name: "the most JSON matches",
-    commands: () => [
-      ["JSON.SET", "k", "$", JSON.stringify(times(matchesMax + 1, () => 0))],
+    commands: ({ scale }) => [
+      ["JSON.SET", "k", "$", JSON.stringify(times(matchesMax * scale + 1, () => 0))],
       ["JSON.NUMINCRBY", "k", "$[1:]", 1],
       ["JSON.GET", "k", "$[*]"],
     ],
@@ -147,9 +151,9 @@ export const requests: readonly Request[] = [
   },
   {
     name: "the most JSON paths",
-    commands: () => [
+    commands: ({ scale }) => [
       ["JSON.SET", "k", "$", "1"],
-      ["JSON.GET", "k", ...times(argumentsMax - 2, (n) => n)],
+      ["JSON.GET", "k", ...times(argumentsMax * scale - 2, (n) => n)],
     ],
     reply: /does not exist/,
   },

@@ -81,9 +81,9 @@ export const nodeErrors = {
   },
   SCRIPT_TOO_LARGE: {
     retryable: false,
-    what: "the script exceeded its memory limit of 128 MiB (less on a small node)",
+    what: "the script exceeded its memory limit",
     kept: "the changes it has made so far remain, as with any other script error",
-    todo: "process the data in smaller batches",
+    todo: "process the data in smaller batches, or give a small node more memory",
   },
   NODE_STARTING: {
     retryable: true,
@@ -188,6 +188,12 @@ export const nodeErrors = {
     what: "the command needs more temporary memory than this node has for one request",
     kept: "this command was not executed",
     todo: "work on smaller values, or give the node more memory and a larger --value-bytes-max",
+  },
+  COMMAND_TOO_LARGE: {
+    retryable: false,
+    what: "the command is too large for this node's memory",
+    kept: "it was not executed, and the connection stays open",
+    todo: "send smaller values or fewer of them, or give the node more memory",
   },
   REPLY_TOO_LARGE: {
     retryable: true,

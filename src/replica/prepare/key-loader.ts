@@ -134,10 +134,12 @@ export class KeyLoader implements KeyPreload {
 
   /** Refuses the whole request if a string would reject one of its writes as too long. */
   private admitString(length: number): void {
-    const bytesMax = this.budget.memory.requestChangeMax;
+    const { memory } = this.budget;
+    const bytesMax = memory.requestChangeMax;
     // Above the limit that applies to all nodes, the command itself returns Redis's error.
-    if (length > bytesMax && length <= stringBytesMax)
-      throw new StrongroomError("STRING_TOO_LONG", `at most ${bytesMax} bytes`);
+    if (length <= bytesMax || length > stringBytesMax) return;
+    const detail = memory.explain(bytesMax, length - bytesMax) ?? `at most ${bytesMax} bytes`;
+    throw new StrongroomError("STRING_TOO_LONG", detail);
   }
 
   /** Loads the records that other commands will need as a result of the write. */

@@ -77,6 +77,10 @@ export class NativeTransport implements Transport, SocketEvents, Sender {
     return receivedAgoMs(this.fd);
   }
 
+  get sentHeldBytes(): number {
+    return this.waiting[0]?.at ?? 0;
+  }
+
   get sentMark(): number {
     return this.unsentBytes;
   }

@@ -93,8 +93,8 @@ export class OutputLimits {
 
 /** The part of a connection's output that `TotalOutput` needs. */
 interface OutputHolder {
-  /** Number of bytes that the client has not read. It is 0 after `drop`. */
-  readonly unreadBytes: number;
+  /** The memory of the output that the client has not read. It is 0 after `drop`. */
+  readonly heldBytes: number;
   /** Discards the output, and closes the connection at the end of the tick. */
   drop(): void;
 }
@@ -153,7 +153,7 @@ export class TotalOutput {
     makeRoom(this.grown);
     this.grown = 0;
     const all = [...this.clients.values()].map(({ output }) => {
-      return { output, bytes: output.unreadBytes + (output === growing ? bytes : 0) };
+      return { output, bytes: output.heldBytes + (output === growing ? bytes : 0) };
     });
     const bytesMax = Math.max(this.bytesMax, this.limits.of(false).hardBytes);
     let excess = all.reduce((sum, one) => sum + one.bytes, 0) - bytesMax;

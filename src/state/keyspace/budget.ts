@@ -201,10 +201,9 @@ export class OverBudget extends CommandError {
   /** The message without the "ERR" prefix. */
   readonly explanation: string;
 
-  constructor(limit: Limit) {
-    const explanation = explanations.getOrInsertComputed(limit, () =>
-      new StrongroomError(limit).explain(),
-    );
+  constructor(limit: Limit, detail?: string) {
+    const explain = (): string => new StrongroomError(limit, detail).explain();
+    const explanation = detail ? explain() : explanations.getOrInsertComputed(limit, explain);
     super(`ERR ${explanation}`);
     this.limit = limit;
     this.explanation = explanation;
@@ -328,7 +327,9 @@ export class Budget {
    */
   hold(bytes: number): void {
     this.held += bytes;
-    if (this.held > this.memory.temporaryMax) this.stop("REQUEST_TOO_LARGE");
+    const { temporaryMax } = this.memory;
+    if (this.held > temporaryMax)
+      this.stop("REQUEST_TOO_LARGE", this.memory.explain(temporaryMax, this.held - temporaryMax));
     makeRoom(bytes);
     if (bytes >= largeCopyBytes) noteGarbage(bytes);
   }
@@ -392,13 +393,13 @@ export class Budget {
    */
   need(units: number, bytes: number): void {
     if (bytes > 0 && this.changed + bytes > this.changedMax)
-      this.stop(bytes > this.changedMax ? "COMMAND_CHANGES_TOO_MUCH" : this.tooLarge);
+      this.stopChanges(bytes > this.changedMax ? "COMMAND_CHANGES_TOO_MUCH" : this.tooLarge, bytes);
     if (this.used + units + bytes * price.copiedByte > this.usedMax) this.stop(this.tooLong);
   }
 
   /** @throws OverBudget if a count has exceeded its limit. */
   check(): void {
-    if (this.changed > this.changedMax) this.stop(this.tooLarge);
+    if (this.changed > this.changedMax) this.stopChanges(this.tooLarge, 0);
     if (this.used > this.usedMax) this.stop(this.tooLong);
   }
 
@@ -416,8 +417,13 @@ export class Budget {
     }
   }
 
-  private stop(limit: Limit): never {
-    this.reached = new OverBudget(limit);
+  private stopChanges(limit: Limit, bytes: number): never {
+    const { memory, changed, changedMax } = this;
+    this.stop(limit, memory.explain(memory.requestChangeMax, changed + bytes - changedMax));
+  }
+
+  private stop(limit: Limit, detail?: string): never {
+    this.reached = new OverBudget(limit, detail);
     throw this.reached;
   }
 }

@@ -1,10 +1,10 @@
 // Goal: the length at which a script is stopped does not depend on earlier scripts.
 import { expect, test } from "vitest";
-import { ByteCollector } from "./byte-collector.ts";
+import { ByteCollector, collectedBytesMax } from "./byte-collector.ts";
 import { ScriptStopped } from "./imports.ts";
 
 function lengthAtStop(earlierBytes: number): number {
-  const out = new ByteCollector();
+  const out = new ByteCollector({ collectedBytesMax });
   out.need(earlierBytes);
   out.begin();
   const fill = (): never => {

@@ -9,7 +9,7 @@ import type { LuaInstance } from "./instance.ts";
 const smallestBytes = 4096;
 const bytesKeptMax = 1 << 20;
 /** A longer string would not fit into a script's memory, which has to hold two copies of it. */
-const bytesMax = 64 << 20;
+export const collectedBytesMax = 64 << 20;
 
 export class ByteCollector {
   buffer: Buffer = Buffer.allocUnsafeSlow(smallestBytes);
@@ -19,6 +19,11 @@ export class ByteCollector {
    * which differ between replicas, so it must not decide that.
    */
   private reserved = smallestBytes;
+  private readonly limit: Pick<LuaInstance, "collectedBytesMax">;
+
+  constructor(limit: Pick<LuaInstance, "collectedBytesMax">) {
+    this.limit = limit;
+  }
 
   begin(): void {
     this.at = 0;
@@ -29,7 +34,7 @@ export class ByteCollector {
   /** Reserves space for `bytes` more bytes. */
   need(bytes: number): void {
     if (this.at + bytes <= this.reserved) return;
-    if (this.at + bytes > bytesMax) throw new ScriptStopped("memory");
+    if (this.at + bytes > this.limit.collectedBytesMax) throw new ScriptStopped("memory");
     this.reserved = (this.at + bytes) * 2;
     const old = this.buffer;
     if (this.reserved <= old.length) return;

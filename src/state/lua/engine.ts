@@ -9,6 +9,8 @@ import { StrongroomError } from "../../base/errors.ts";
 import { makeRoom, noteGarbage } from "../../base/garbage.ts";
 import type { Reply } from "../../resp/reply.ts";
 import { globalsIndex, registryIndex } from "./api.ts";
+import { type MemoryLimits, mebibytes } from "../keyspace/memory-limits.ts";
+import { collectedBytesMax } from "./byte-collector.ts";
 import { JsonOptions } from "./cjson/options.ts";
 import { addFunctions } from "./host-functions.ts";
 import { heapEnd, imageBytes, type MemoryImage, restoreImage, takeImage } from "./image.ts";
@@ -66,7 +68,7 @@ export interface ScriptCall {
 /** The limits of a run, other than its fuel. */
 interface ScriptBudget {
   /** In bytes. */
-  readonly memory: { readonly scriptHeapMax: number; readonly scriptReplyMax: number };
+  readonly memory: Pick<MemoryLimits, "scriptHeapMax" | "scriptReplyMax"> & Partial<MemoryLimits>;
   /** Null for a script that runs as part of a log entry. */
   readonly deadline: { hasPassed(): boolean } | null;
 }
@@ -96,7 +98,13 @@ export class ScriptError extends Error {
   fuel = 0;
 }
 
-const stopText = (reason: StopReason): string => {
+function limitsText(memory: ScriptBudget["memory"]): string {
+  const [heap, reply] = [memory.scriptHeapMax, memory.scriptReplyMax].map(mebibytes);
+  const limit = `${heap}, or ${reply} for a reply`;
+  return memory.explain?.(memory.scriptHeapMax, 1, limit) ?? `the limit is ${limit}`;
+}
+
+const stopText = (reason: StopReason, memory?: ScriptBudget["memory"]): string => {
   const codes = {
     fuel: "SCRIPT_TOO_LONG",
     depth: "SCRIPT_TOO_DEEP",
@@ -104,7 +112,8 @@ const stopText = (reason: StopReason): string => {
     time: "READ_TIMED_OUT",
     crash: "SCRIPT_CRASHED",
   } as const;
-  return new StrongroomError(codes[reason]).explain();
+  const detail = reason === "memory" && memory ? limitsText(memory) : undefined;
+  return new StrongroomError(codes[reason], detail).explain();
 };
 
 /**
@@ -192,6 +201,7 @@ export class LuaEngine {
     this.state.json = new JsonOptions();
     this.state.tape.resp3 = false;
     this.state.tape.bytesMax = tapeBytesMax;
+    this.lua.collectedBytesMax = collectedBytesMax;
   }
 
   /**
@@ -304,7 +314,7 @@ export class LuaEngine {
       if (reason === null) throw error;
       this.hasCrashed = reason === "crash";
       state.tape.clear();
-      state.tape.error(`ERR ${stopText(reason)}`);
+      state.tape.error(`ERR ${stopText(reason, call.budget?.memory)}`);
     } finally {
       this.isRunning = false;
       state.host = null;
@@ -330,6 +340,7 @@ export class LuaEngine {
     if (budget === undefined) return;
     const { scriptHeapMax, scriptReplyMax } = budget.memory;
     this.state.tape.bytesMax = scriptReplyMax;
+    this.lua.collectedBytesMax = Math.min(collectedBytesMax, scriptHeapMax);
     this.lua.watch(() => {
       const { heapBytes } = this;
       if (heapBytes > scriptHeapMax) throw new ScriptStopped("memory");

@@ -44,6 +44,8 @@ export class LuaInstance implements Instance {
   readonly stackEnd: number;
   /** Length of the string that was last located with `stringAt`, `checkString` or `located`. */
   length = 0;
+  /** The longest string that a library may build in the current run. */
+  collectedBytesMax = 0;
   private readonly lengthAt: number;
   private readonly recordAt: number;
   private readonly scratch: number;

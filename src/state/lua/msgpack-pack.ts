@@ -28,11 +28,12 @@ const arrays: Codes = { short: 0x90, shortMax: 16, long: [null, 0xdc, 0xdd] };
 const maps: Codes = { short: 0x80, shortMax: 16, long: [null, 0xde, 0xdf] };
 
 class Packer {
-  readonly out = new ByteCollector();
+  readonly out: ByteCollector;
   private readonly lua: LuaInstance;
 
   constructor(lua: LuaInstance) {
     this.lua = lua;
+    this.out = new ByteCollector(lua);
   }
 
   /** Packs the value at a stack index. */

@@ -17,7 +17,12 @@ const recentBytesMax = 64 << 10;
 /** Loaded code, keyed by the SHA-1 of its source, in least recently used order. */
 class Kept<Code extends { readonly image: MemoryImage }> {
   private readonly entries = new Map<string, Code>();
+  private readonly bytesMax: number;
   private bytes = 0;
+
+  constructor(bytesMax: number) {
+    this.bytesMax = bytesMax;
+  }
 
   /** Size of the loaded code. */
   get size(): number {
@@ -46,7 +51,7 @@ class Kept<Code extends { readonly image: MemoryImage }> {
   private makeRoom(bytes: number): void {
     this.bytes += bytes;
     for (const [name, { image }] of this.entries) {
-      if (this.bytes <= keptBytesMax) return;
+      if (this.bytes <= this.bytesMax) return;
       this.entries.delete(name);
       this.bytes -= imageBytes(image);
     }
@@ -65,12 +70,14 @@ export class ScriptRuntime {
   readonly sha1: (data: Uint8Array) => string;
   private readonly open: () => LuaEngine;
   private opened: LuaEngine | null = null;
-  private readonly scripts = new Kept<LoadedScript>();
-  private readonly libraries = new Kept<LoadedLibrary>();
+  private readonly scripts: Kept<LoadedScript>;
+  private readonly libraries: Kept<LoadedLibrary>;
   /** The sources of recent EVAL calls, keyed by length. */
   private readonly recent = new Map<number, { source: Buffer; name: string }>();
 
-  constructor(open: () => LuaEngine, sha1: (data: Uint8Array) => string) {
+  constructor(open: () => LuaEngine, sha1: (data: Uint8Array) => string, keptBytes = keptBytesMax) {
+    this.scripts = new Kept(keptBytes);
+    this.libraries = new Kept(keptBytes);
     this.open = open;
     this.sha1 = sha1;
   }

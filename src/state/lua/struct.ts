@@ -130,7 +130,7 @@ function measure(lua: LuaInstance, L: number): number {
 export function structFunctions(
   lua: LuaInstance,
 ): Record<"pack" | "unpack" | "size", HostFunction> {
-  const out = new ByteCollector();
+  const out = new ByteCollector(lua);
   return {
     pack: (L) => pack(lua, L, out),
     unpack: (L) => unpack(lua, L),

@@ -66,6 +66,19 @@ export const smallNode = {
   searchBytesMax: searchBytesFor(2 ** 30),
 };
 
+/** The limit that the entry of a measured request carries. */
+let requestValueBytes = smallNode.valueBytesMax;
+
+/** Runs a trial whose request, but not its data, has the limits of a node with this memory. */
+export function withMemory(memoryBytes: number, run: () => Cost): Cost {
+  requestValueBytes = valueBytesFor(memoryBytes);
+  try {
+    return run();
+  } finally {
+    requestValueBytes = smallNode.valueBytesMax;
+  }
+}
+
 export interface Cost {
   readonly units: number;
   /** The work after the entry, which the budget of the request does not limit. */
@@ -95,8 +108,8 @@ export function measure(work: () => void): Pick<Cost, "cpuMs" | "allocatedBytes"
   return { cpuMs: (user + system) / 1000, allocatedBytes };
 }
 
-function payloadOf(ms: number, budget: number, items: BatchItem[]): Buffer {
-  const batch = { ms, logical: 0, budget, valueBytesMax: smallNode.valueBytesMax };
+function payloadOf(ms: number, budget: number, items: BatchItem[], valueBytesMax: number): Buffer {
+  const batch = { ms, logical: 0, budget, valueBytesMax };
   return Buffer.concat([Buffer.of(opcode.batch), writeBatch(batch, items)]);
 }
 
@@ -165,7 +178,7 @@ class Bench {
     this.builtMs += ageMs;
     this.error = "";
     const all = [["flushall"], ...data, ["blpop", "never", "0"]].map((line) => this.command(line));
-    this.apply(payloadOf(this.builtMs, budgetMax, all));
+    this.apply(payloadOf(this.builtMs, budgetMax, all, smallNode.valueBytesMax));
     this.index();
     this.events.deliver(null);
     if (this.error !== "") throw new Error(`the data of the sweep is invalid: ${this.error}`);
@@ -200,7 +213,7 @@ class Bench {
   }
 
   private costOf(item: BatchItem, budget: number): Cost {
-    const payload = payloadOf(this.builtMs + ageMs, budget, [item]);
+    const payload = payloadOf(this.builtMs + ageMs, budget, [item], requestValueBytes);
     let backgroundUnits = 0;
     this.error = "";
     const measured = measure(() => {

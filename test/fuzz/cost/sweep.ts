@@ -30,7 +30,7 @@ const timeout = 120_000;
  */
 export async function* sweep(subject: string, judgesTime = true): AsyncGenerator<Finding | null> {
   for await (const trial of subjects.get(subject)?.() ?? []) {
-    context.work = () => judge(trial, judgesTime);
+    context.work = () => judge(trial, judgesTime, subject !== "search" && subject !== "catalog");
     try {
       yield watched.runInContext(context, { timeout });
     } catch (cause) {

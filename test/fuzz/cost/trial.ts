@@ -1,10 +1,10 @@
 /**
  * Decides whether the cost of a request is in proportion to what the budget has charged, and
- * whether its memory fits into the smallest supported container.
+ * whether its memory fits into containers of 1 GiB and of 192 MiB.
  * @module
  */
 import { budgetMax } from "../../../src/state/keyspace/budget.ts";
-import { type Cost, probing } from "./bench.ts";
+import { type Cost, probing, withMemory } from "./bench.ts";
 import { GrowthProbe } from "./growth.ts";
 
 /**
@@ -21,6 +21,8 @@ const attempts = 3;
  * some room above the largest limit of a node with 1 GiB, which is that of its indexes.
  */
 const heldBytesMax = 320 << 20;
+/** The same for the smallest container, in which a request's limits are 8 MiB each. */
+const smallest = { memoryBytes: 192 << 20, heldBytesMax: 32 << 20 };
 /** A request that holds this much with the small budget of a trial is repeated with a full one. */
 const suspectBytes = 16 << 20;
 
@@ -44,8 +46,11 @@ function holdsMoreThan(bytesMax: number, run: () => Cost): boolean {
   return probe.isExceeded;
 }
 
-/** @param judgesTime - False: the result does not depend on the machine. */
-export function judge({ name, unitsMax, run }: Trial, judgesTime = true): Finding | null {
+/**
+ * @param judgesTime - False: the result does not depend on the machine.
+ * @param shrinks - True if the log entry carries all limits of the trial.
+ */
+export function judge({ name, unitsMax, run }: Trial, judgesTime = true, shrinks = false): Finding | null {
   const screening = new GrowthProbe(suspectBytes, "with garbage");
   const first = probing(screening, run);
   const { allocatedBytes, backgroundUnits = 0 } = first;
@@ -62,6 +67,9 @@ export function judge({ name, unitsMax, run }: Trial, judgesTime = true): Findin
     screening.isExceeded && (unitsMax === budgetMax || holdsMoreThan(suspectBytes, run));
   if (isSuspect && holdsMoreThan(heldBytesMax, () => run(budgetMax)))
     return { kind: "too much memory", detail: `over ${heldBytesMax >> 20} MiB: ${name}` };
+  const runSmall = (): Cost => withMemory(smallest.memoryBytes, () => run(budgetMax));
+  if (isSuspect && shrinks && holdsMoreThan(smallest.heldBytesMax, runSmall))
+    return { kind: "too much memory", detail: `over ${smallest.heldBytesMax >> 20} MiB: ${name}` };
   if (!judgesTime) return null;
   const cpuMsMax = Math.max(limits.cpuMs, (units * limits.nsPerUnit) / 1e6);
   let { cpuMs } = first;

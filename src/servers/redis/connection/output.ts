@@ -112,6 +112,11 @@ export class ConnectionOutput implements OutputGuard {
     return this.unread.isOver ? 0 : pending + delayedBytes + this.transport.unsentBytes;
   }
 
+  /** A long value stays in memory until its last byte has been sent. */
+  get heldBytes(): number {
+    return this.unread.isOver ? 0 : this.unreadBytes + (this.transport.sentHeldBytes ?? 0);
+  }
+
   drop(): void {
     if (this.unread.isOver || this.owner.closed) return;
     this.writer.close();

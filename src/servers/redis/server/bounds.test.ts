@@ -39,6 +39,21 @@ test("output: the limit holds for the sum of many clients", () => {
   expect(holders.length).toBeGreaterThan(15);
 });
 
+test("output: the part of a long value that has been sent counts until the rest follows", () => {
+  for (const [sentHeldBytes, isAllKept] of [[400_000, false], [0, true]] as const) {
+    const server = new FakeServer();
+    server.redis.totalOutput.bytesMax = 8 << 20;
+    server.connect().call("SETRANGE k 10000 v");
+    const replies = range(100).map(() => {
+      const client = server.connect();
+      Object.assign(client.transport, { stuck: true, sentHeldBytes });
+      client.call("GET k", "GET k", "GET k", "GET k", "GET k", "GET k", "GET k");
+      return client.transport.destroyed;
+    });
+    expect(server.redis.clients.size > replies.length).toBe(isAllKept);
+  }
+});
+
 test("patterns: a costly subscriber is disconnected, and the others get the message", () => {
   const server = new FakeServer();
   server.redis.pubsub.stepsMax = 100_000;

@@ -113,8 +113,10 @@ export class StoredString extends CollectionView implements StringView {
    */
   write(offset: number, bytes: Uint8Array): void {
     const end = offset + bytes.length;
-    if (end > this.resident.budget.memory.requestChangeMax && end > this.length)
-      throw new OverBudget("STRING_TOO_LONG");
+    const { memory } = this.resident.budget;
+    const bytesMax = memory.requestChangeMax;
+    if (end > bytesMax && end > this.length)
+      throw new OverBudget("STRING_TOO_LONG", memory.explain(bytesMax, end - bytesMax));
     if (this.id === 0) this.create();
     if (this.isLong || end > shortStringBytesMax) this.writeLong(offset, bytes);
     else this.writeShort(offset, bytes);

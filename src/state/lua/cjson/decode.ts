@@ -50,7 +50,7 @@ class JsonDecoder {
   private readonly lua: LuaInstance;
   private readonly options: () => JsonOptions;
   /** The decoded contents of a string that contains escapes. */
-  private readonly out = new ByteCollector();
+  private readonly out: ByteCollector;
   /** For each open container, by its depth from 1: the number of elements so far, or `anObject`. */
   private readonly lengths = new Int32Array(depthMax + 1);
   private depth = 0;
@@ -60,6 +60,7 @@ class JsonDecoder {
 
   constructor(lua: LuaInstance, options: () => JsonOptions) {
     this.lua = lua;
+    this.out = new ByteCollector(lua);
     this.options = options;
   }
 

@@ -199,7 +199,7 @@ class Encoding {
 
 /** @param options - Returns the settings of the current run. */
 export function encodeFunction(lua: LuaInstance, options: () => JsonOptions): HostFunction {
-  const out = new ByteCollector();
+  const out = new ByteCollector(lua);
   return (L) => {
     if (lua.api.lua_gettop(L) !== 1) lua.raiseArgument(L, 1, "expected 1 argument");
     out.begin();
