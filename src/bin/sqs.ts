@@ -2,10 +2,13 @@
  * Opens the SQS front end, and its ports if there are any.
  * @module
  */
+
 import type { Audit } from "../audit/event.ts";
 import type { Settings } from "../cli/settings/resolve.ts";
 import type { StrongroomNode } from "../node/open.ts";
+import { NodeDisk } from "../platform/disk/disk.ts";
 import type { PortCertificates } from "../platform/net/port-certificates.ts";
+import { memoryBytes } from "../platform/process/memory.ts";
 import { nodeHost } from "../servers/net/host.ts";
 import { SqsListener } from "../servers/net/sqs-listener.ts";
 import { SqsService } from "../servers/sqs/service/service.ts";
@@ -28,7 +31,7 @@ export async function openSqs(
   { node, audit, report, ...sockets }: SqsParts,
 ): Promise<{ service: SqsService; listener: SqsListener | null }> {
   const { engine, cluster } = node;
-  const host = nodeHost(report);
+  const host = { ...nodeHost(report), memoryBytes: memoryBytes(new NodeDisk()) };
   const service = new SqsService({ engine, host, audit, cluster });
   if (!hasSqsPort(settings)) return { service, listener: null };
   const { "sqs-port": port, "sqs-tls-port": tlsPort } = settings;

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { proposedBytesFor } from "../base/memory-budget.ts";
 import type { Observers } from "./api/observers.ts";
 import type { MemoryLimit } from "./eviction/memory-limit.ts";
 import type { DiskSpace } from "./flush/disk-space.ts";
@@ -12,9 +13,7 @@ import type { Flusher } from "./flush/flusher.ts";
 import type { SharedSpace } from "./prepare/shared-space.ts";
 import type { Proposer } from "./propose/proposer.ts";
 
-/** Writes wait when more than this many proposed bytes are not yet durable. */
-const proposedBytesMax = 32 << 20;
-/** That could be over a million short writes, which would delay a handover for many seconds. */
+/** A million short writes, which fit into memory, would delay a handover for many seconds. */
 const proposedWritesMax = 100_000;
 
 interface BackpressureDeps {
@@ -24,21 +23,25 @@ interface BackpressureDeps {
   readonly sharedSpace: SharedSpace;
   readonly memory: MemoryLimit;
   readonly observers: Observers;
+  readonly settings: { readonly memoryBytes: number };
 }
 
 export class Backpressure {
   private readonly deps: BackpressureDeps;
+  /** Writes wait when more than this many proposed bytes are not yet durable. */
+  private readonly proposedBytesMax: number;
   /** True if a front end is waiting for `ready`. */
   private isReadyRequested = false;
 
   constructor(deps: BackpressureDeps) {
     this.deps = deps;
+    this.proposedBytesMax = proposedBytesFor(deps.settings.memoryBytes);
   }
 
   /** See `Engine.busy`. */
   get isOn(): boolean {
     const { proposer, flusher, space, sharedSpace, memory } = this.deps;
-    if (sharedSpace.holdsWrites || proposer.bytes > proposedBytesMax) return true;
+    if (sharedSpace.holdsWrites || proposer.bytes > this.proposedBytesMax) return true;
     if (proposer.writes > proposedWritesMax) return true;
     if (proposer.refusing !== null) return false;
     if (space.isShort) return space.backpressure;

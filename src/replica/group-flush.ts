@@ -8,6 +8,7 @@
 import { assert } from "../base/assert.ts";
 import type { LogIndex } from "../base/brand.ts";
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import { pinnedBytesFor } from "../base/memory-budget.ts";
 import type { Clock, Scheduler } from "../base/ports.ts";
 import { type ControlRow, takeChangedRecords } from "../control/records.ts";
 import { rowText } from "../control/row-text.ts";
@@ -64,7 +65,7 @@ export class GroupFlush implements FlusherDeps {
   private dropped: number[] = [];
 
   constructor(group: ReplicaParts, extras: FlushExtras) {
-    const { clock, scheduler, options, disk } = group.node;
+    const { clock, scheduler, options, disk, settings } = group.node;
     this.group = group;
     this.extras = extras;
     this.hasNodeRow = extras.storesNodeId;
@@ -73,7 +74,8 @@ export class GroupFlush implements FlusherDeps {
     this.keys = group.keys;
     this.clock = clock;
     this.scheduler = scheduler;
-    this.limits = flushLimitsOf(options, fileSizesOf(disk, options).segmentBytes);
+    const limits = flushLimitsOf(options, fileSizesOf(disk, options).segmentBytes);
+    this.limits = { pinnedBytes: pinnedBytesFor(settings.memoryBytes), ...limits };
   }
 
   cacheBytes(): number {

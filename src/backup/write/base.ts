@@ -7,7 +7,9 @@
  * delete the good ones. Each segment is therefore verified as it is uploaded.
  * @module
  */
+
 import type { StrongroomError } from "../../base/errors.ts";
+import { basePartBytesFor } from "../../base/memory-budget.ts";
 import type { Base, BasePlace, BaseSegment } from "../../formats/backup/content.ts";
 import {
   objectName,
@@ -27,7 +29,6 @@ import { keptFrom } from "./retention.ts";
 import type { Shipper } from "./shipper.ts";
 import { segmentName } from "./timeline.ts";
 
-const partBytes = 4 << 20;
 /** While the entries lag, each part waits up to this long to leave them the bandwidth. */
 const yieldMsMax = 1000;
 /** A lifecycle rule archives the oldest objects first, but by default skips the small ones. */
@@ -62,6 +63,7 @@ export class BaseAttempt {
   private readonly shipper: Shipper;
   private readonly plan: BasePlan;
   private readonly links: Links;
+  private readonly partBytes: number;
   /** The linked segments that have not been encrypted yet. */
   private readonly left = new Set<ManifestSegment>();
 
@@ -72,6 +74,7 @@ export class BaseAttempt {
     this.shipper = shipper;
     this.plan = plan;
     this.links = new Links(context.replica);
+    this.partBytes = basePartBytesFor(context.replica.node.settings.memoryBytes);
   }
 
   get bytesLeft(): number {
@@ -176,7 +179,7 @@ export class BaseAttempt {
     { segments, featureLevel }: LinkedState,
     writerEpoch: number,
   ): Promise<void> {
-    const { scope, left, links } = this;
+    const { scope, left, links, partBytes } = this;
     const { timeline } = this.chain;
     const { place } = timeline;
     const parts = new Parts(scope, {
@@ -210,6 +213,7 @@ export class BaseAttempt {
    */
   private async upload(listed: ManifestSegment, uploads: Parts) {
     const { number, headerMac, length } = listed;
+    const { partBytes } = this;
     const file = this.links.open(listed);
     const fill = (target: Buffer): void => file.read(target);
     const added: Awaited<ReturnType<Parts["add"]>>[] = [];

@@ -5,6 +5,7 @@
  */
 
 import { hasFeature } from "../../base/feature-level.ts";
+import { makeRoom } from "../../base/garbage.ts";
 import { objectIdBytes, objectName, type TimelineName } from "../../formats/backup/names.ts";
 import { type Part, sealedPartBytes, sealPart } from "../../formats/backup/part.ts";
 import { keyBytes, nonceKeyBytes } from "../../platform/crypto/primitives.ts";
@@ -46,6 +47,8 @@ export class Parts {
     const { random, primitives } = scope.context.replica.node;
     while (running.size >= uploadsMax) await Promise.race(running);
     scope.signal.throwIfAborted();
+    // An upload leaves a copy of the part behind.
+    makeRoom(bytes);
     const id = random.public(objectIdBytes).toString("hex");
     const part: Part = { writerEpoch, id, bytes, key: random.secret(keyBytes, "part-key") };
     const buffer = free.pop() ?? Buffer.allocUnsafeSlow(sealedPartBytes(partBytes));

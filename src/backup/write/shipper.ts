@@ -6,6 +6,7 @@
  */
 
 import { StrongroomError } from "../../base/errors.ts";
+import { entryPartBytesFor, recordBytesFor } from "../../base/memory-budget.ts";
 import { type Backoff, exponentialBackoff } from "../../base/retry.ts";
 import { entryLabelBytes, putEntryLabel } from "../../formats/backup/entries.ts";
 import type { Part } from "../../formats/backup/part.ts";
@@ -22,9 +23,6 @@ const intervalMsDefault = 700;
 /** A queue's workers change a key every half minute, and the backoff then begins again. */
 const idleGrowth = 4;
 const inlineBytesMax = 1 << 20;
-const partBytes = 2 << 20;
-/** A reader holds one record's entries in memory. A single entry may exceed this limit. */
-const recordBytesMax = 32 << 20;
 /**
  * The work done per event loop iteration, in bytes. Each entry counts as at least `entry` bytes.
  */
@@ -81,7 +79,9 @@ export class Shipper {
   onGap: () => void = () => {};
   private readonly chain: Chain;
   private readonly logRetention: LogRetention;
-  private readonly buffer = Buffer.allocUnsafeSlow(partBytes);
+  /** The plaintext of one part. */
+  private readonly buffer: Buffer;
+  private readonly recordBytesMax: number;
   private readonly free: Buffer[] = [];
   private readonly intervalMs: number;
   /** The interval between two idle records, by the number of records since the last change. */
@@ -95,6 +95,9 @@ export class Shipper {
 
   constructor(chain: Chain, logRetention: LogRetention) {
     const { scope } = chain;
+    const { memoryBytes } = scope.context.replica.node.settings;
+    this.buffer = Buffer.allocUnsafeSlow(entryPartBytesFor(memoryBytes));
+    this.recordBytesMax = recordBytesFor(memoryBytes);
     this.chain = chain;
     this.logRetention = logRetention;
     this.source = new EntrySource(scope);
@@ -159,7 +162,7 @@ export class Shipper {
       writerEpoch: chain.writerEpoch.number,
       // Each of these entries has raised the level by one.
       featureLevel: replica.control.featureLevel - raises.length,
-      partBytes,
+      partBytes: this.buffer.length,
     } as const;
     const text = new RecordText(this.buffer, new Parts(scope, { ...plan, free: this.free }));
     const sessions = new Sessions(replica, progress.sessions);
@@ -196,7 +199,7 @@ export class Shipper {
     const lateMs = scope.monotonicMs + intervalMsDefault;
     // If a restore had a dropped entry but not its verdict, it would execute that entry.
     const mayEnd = (): boolean => !replica.control.history.mayBeDropped(lastIndex);
-    for (let work = 0; lastIndex < to && (text.bytes < recordBytesMax || !mayEnd());) {
+    for (let work = 0; lastIndex < to && (text.bytes < this.recordBytesMax || !mayEnd());) {
       const next = await this.source.read(lastIndex + 1, logDigest, sessions);
       obstacle = next === null ? "gap" : await this.admit(next, sessions);
       if (next === null || obstacle !== null) break;

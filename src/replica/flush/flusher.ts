@@ -36,8 +36,10 @@
  * See docs/decisions/0005-log-structured-store.md.
  * @module
  */
+
 import { assert } from "../../base/assert.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { pinnedBytesFor } from "../../base/memory-budget.ts";
 import type { Clock, Scheduler } from "../../base/ports.ts";
 import type { PhysicalKeys } from "../../crypto/physical-keys.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
@@ -83,11 +85,7 @@ export const fullShare = 0.9;
 const runShare = 1 / 8;
 /** Writers wait once this fraction is unflushed, or later if more memory is available. */
 const waitShareMin = 3 / 16;
-/**
- * Upper limit on unflushed bytes, regardless of the cache size. A run stores its offsets in 31
- * bits, and all unflushed data plus the largest pending entries must fit into one run.
- */
-const pinnedMax = 256 << 20;
+const pinnedMax = pinnedBytesFor(Number.POSITIVE_INFINITY);
 /**
  * Writers wait for the current flush once this many different records have changed during it.
  * Otherwise each run of a bulk load is larger than the last, until they wait seconds for one.
@@ -108,7 +106,7 @@ export interface FlushLimits {
   readonly flushBytes: number;
   /** Maximum time in milliseconds before a change is flushed. */
   readonly flushIntervalMs: number;
-  /** Overrides `pinnedMax`. */
+  /** Upper limit on unflushed bytes. See `pinnedBytesFor`. */
   readonly pinnedBytes?: number;
 }
 

@@ -10,13 +10,13 @@ test.each<[string, BatchPhase[], BatchPhase]>([
   ["does not fail once it is in the log", ["queued", "sent", "committed"], "failed"],
   ["is not applied after it has failed", ["queued", "sent", "failed"], "committed"],
 ])("pending batch: %s", (_, phases, forbidden) => {
-  const batch = new BatchPool().take();
+  const batch = new BatchPool(4 << 20).take();
   for (const phase of phases) batch.enter(phase);
   expect(() => batch.enter(forbidden)).toThrow(`from ${phases.at(-1)} to ${forbidden}`);
 });
 
 test("pending batch: returns to the pool once, and is open when it is taken again", () => {
-  const pool = new BatchPool();
+  const pool = new BatchPool(4 << 20);
   const batch = pool.take();
   batch.enter("queued");
   batch.enter("failed");

@@ -66,6 +66,6 @@ export interface ProposerDeps {
   /** Only a log in etcd has one. */
   readonly commitDelay?: CommitDelay | null;
   readonly probe: CommandProbe;
-  /** The limits for each request in a new batch. */
-  readonly settings: RequestLimits;
+  /** The limits for each request in a new batch, and the memory of the machine or container. */
+  readonly settings: RequestLimits & { readonly memoryBytes?: number };
 }

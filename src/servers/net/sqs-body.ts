@@ -5,7 +5,9 @@
  * therefore make steady progress, or it is rejected.
  * @module
  */
+
 import type { IncomingMessage } from "node:http";
+import { queueRequestBytesFor } from "../../base/memory-budget.ts";
 import { SqsError } from "../sqs/errors.ts";
 import { freeBytesMax, MemoryLimiter } from "../sqs/memory-limiter.ts";
 import type { Exchange, SqsReply, SqsRequest } from "../sqs/protocol/http.ts";
@@ -15,8 +17,6 @@ export type Head = Omit<SqsRequest, "body">;
 
 /** A message can be up to 1 MiB, and JSON may encode a byte as six characters. */
 const bodyBytesMax = 7 << 20;
-/** The memory limit for large request bodies from one address with one access key. */
-const requestBytesMax = 16 << 20;
 /**
  * A rejected body is read up to this length, because most clients read no reply until they have
  * sent it all.
@@ -43,10 +43,11 @@ const tooSlow = (): SqsError =>
 
 export class BodyReader {
   private readonly service: SqsService;
-  private readonly limiter = new MemoryLimiter(requestBytesMax);
+  private readonly limiter: MemoryLimiter;
 
   constructor(service: SqsService) {
     this.service = service;
+    this.limiter = new MemoryLimiter(queueRequestBytesFor(service.memoryBytes));
   }
 
   /**

@@ -7,6 +7,8 @@ import type { Clock, Random } from "../../base/ports.ts";
 export interface SqsHost {
   readonly clock: Clock;
   readonly random: Random;
+  /** Memory of the machine or container. Without it, the limits for plenty of memory apply. */
+  readonly memoryBytes?: number;
   /** Runs `job` after `ms`. @returns the function that cancels it. */
   later(ms: number, job: () => void): () => void;
   /** Receives unexpected errors, which are bugs. */

@@ -7,6 +7,7 @@
 
 import type { Audit } from "../../../audit/event.ts";
 import { StrongroomError } from "../../../base/errors.ts";
+import { queueReplyBytesFor } from "../../../base/memory-budget.ts";
 import { waitUntil } from "../../../base/wait-until.ts";
 import { keepAliveTime } from "../../../platform/process/scheduler.ts";
 import type { CommandEngine } from "../../../replica/api/engine-api.ts";
@@ -34,8 +35,6 @@ import {
 } from "./forwarding.ts";
 import { queueOperations } from "./operations.ts";
 
-/** The limit on message contents in replies that one user has not read yet. */
-const replyBytesMax = 20 << 20;
 /** The longest wait of a receive. */
 const pollMsMax = 20_000;
 /** The delay before a request is repeated, and the time after which it no longer is. */
@@ -56,6 +55,8 @@ export class SqsService {
   readonly operations: QueueOperations;
   /** The same operations, run on this node. */
   readonly own: QueueOperations;
+  /** Memory of the machine or container. */
+  readonly memoryBytes: number;
   private readonly options: SqsOptions;
   private readonly parts: Parts;
   private readonly signatures = new Signatures();
@@ -77,7 +78,8 @@ export class SqsService {
     };
     const polling = new Polling(engine, host);
     const counts = { sent: 0, received: 0, deleted: 0, deadLetters: 0 };
-    const limiter = new MemoryLimiter(replyBytesMax);
+    this.memoryBytes = host.memoryBytes ?? Number.POSITIVE_INFINITY;
+    const limiter = new MemoryLimiter(queueReplyBytesFor(this.memoryBytes));
     this.options = options;
     const mayWait = (): boolean => !this.isStopping && cluster?.peers.leads(queueGroup) !== false;
     const ids = new Ids(host.random);

@@ -100,7 +100,7 @@ export class SegmentStore implements Store {
     const { disk, primitives, keys, place, scheduler, random, directory } = options;
     this.options = options;
     this.recovered = recovered;
-    this.runs = new RunPool(disk, options.runBytes ?? runBytesDefault);
+    this.runs = new RunPool(disk, options.runBytes ?? runBytesDefault, options.memoryBytes);
     this.storeState = recovered.storeState;
     this.executor = options.executor ?? new InlineExecutor(disk, primitives);
     this.compactExecutor = options.compactExecutor ?? new InlineExecutor(disk, primitives);

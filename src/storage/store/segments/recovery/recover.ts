@@ -6,8 +6,10 @@
  * explained by the manifest causes a coded error.
  * @module
  */
+
 import { detachBuffer, equalBytes } from "../../../../base/bytes.ts";
 import { StrongroomError } from "../../../../base/errors.ts";
+import { hintBytesFor } from "../../../../base/memory-budget.ts";
 import type { Disk } from "../../../../base/ports.ts";
 import { blockBytes } from "../../../../formats/files/framing.ts";
 import { type Commit, emptyCommit } from "../../store.ts";
@@ -26,6 +28,8 @@ export interface RecoveryInput extends StoreFiles {
   readonly requireSealed: boolean;
   /** Encryption was enabled later: require a manifest that was written after that cutover. */
   readonly requireCutover?: boolean;
+  /** Memory of the machine or container. */
+  readonly memoryBytes?: number;
 }
 
 interface LoadProgress {
@@ -57,8 +61,6 @@ export interface Recovered {
   readonly withoutHint: readonly Segment[];
 }
 
-/** Hints are added to the index in batches of at least this many bytes. */
-const togetherBytes = 16 << 20;
 /** Opening a segment and its hint counts as much work as this many records. */
 const segmentUnits = 256;
 
@@ -243,7 +245,8 @@ class Recovery {
     this.storeState.segments.set(segment.header.number, segment);
     this.waiting.push({ segment, hint });
     this.waitingBytes += hint.entries.length;
-    if (this.waitingBytes >= togetherBytes) yield* this.load();
+    const { memoryBytes = Number.POSITIVE_INFINITY } = this.input;
+    if (this.waitingBytes >= hintBytesFor(memoryBytes)) yield* this.load();
   }
 
   /** Adds the waiting segments to the index. */

@@ -3,18 +3,22 @@
  * clear new pages for each. After a large run only as much memory is kept as ordinary runs need.
  * @module
  */
+import { keptRunBytesFor } from "../../../../base/memory-budget.ts";
 import { type RunMemory, SegmentRun } from "./run.ts";
-
-/** Memory beyond this size is kept only while runs use it. */
-const keptBytesMax = 64 * 1024 * 1024;
 
 export class RunPool {
   private readonly memory: RunMemory;
   private readonly bytesMin: number;
+  /** Memory beyond this size is kept only while runs use it. */
+  private readonly keptBytesMax: number;
   private kept: SegmentRun | null = null;
 
-  /** @param bytesMin - Minimum size of a run's memory. Untouched pages take no real memory. */
-  constructor(memory: RunMemory, bytesMin: number) {
+  /**
+   * @param bytesMin - Minimum size of a run's memory. Untouched pages take no real memory.
+   * @param memoryBytes - Memory of the machine or container.
+   */
+  constructor(memory: RunMemory, bytesMin: number, memoryBytes = Number.POSITIVE_INFINITY) {
+    this.keptBytesMax = keptRunBytesFor(memoryBytes);
     this.memory = memory;
     this.bytesMin = bytesMin;
   }
@@ -36,7 +40,7 @@ export class RunPool {
     run.reset();
     // Without the addon pages cannot be released, and discarded shared memory waits for the garbage
     // collector. In that case keep the memory while runs use at least a quarter of it.
-    const fits = run.keep(Math.max(used, keptBytesMax)) || used * 4 >= run.touched;
+    const fits = run.keep(Math.max(used, this.keptBytesMax)) || used * 4 >= run.touched;
     if (this.kept === null && fits) this.kept = run;
     else run.giveUp();
   }
