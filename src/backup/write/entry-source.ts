@@ -6,7 +6,7 @@
  * @module
  */
 import type { LogIndex } from "../../base/brand.ts";
-import { equalBytes } from "../../base/bytes.ts";
+import { detachBuffer, equalBytes } from "../../base/bytes.ts";
 import { isStrongroomError } from "../../base/errors.ts";
 import { type EntryHeader, entryHeaderIn, logDigestOf } from "../../formats/codec/log-entry.ts";
 import type { LogEntry } from "../../storage/log/log.ts";
@@ -88,8 +88,7 @@ export class EntrySource {
     const { replica } = this.scope.context;
     const header = headerAfter(previous, entry);
     if (header === null) return null;
-    this.copy ??= Buffer.allocUnsafeSlow(copyBytes);
-    const copy = entry.length > copyBytes ? Buffer.allocUnsafeSlow(entry.length) : this.copy;
+    const copy = this.bufferFor(entry.length);
     const kept = copy.subarray(0, entry.copy(copy));
     const opened = header.keyId === 0 ? null : sessions.timeOf(header, entry);
     if (index === this.open?.to) this.close();
@@ -99,6 +98,15 @@ export class EntrySource {
       if (await this.scope.abortable(differsAt(replica, index, digest))) return null;
     }
     return header.keyId !== 0 && opened === null ? null : { header, timeMs: opened, entry: kept };
+  }
+
+  /** A larger buffer than usual is freed when the next entry is read. */
+  private bufferFor(bytes: number): Buffer {
+    const wanted = Math.max(bytes, copyBytes);
+    if (this.copy?.length === wanted) return this.copy;
+    if (this.copy !== null) detachBuffer(this.copy);
+    this.copy = Buffer.allocUnsafeSlow(wanted);
+    return this.copy;
   }
 
   private async fromLog(index: number, to: number): Promise<Buffer | null> {

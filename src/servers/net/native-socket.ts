@@ -5,6 +5,7 @@
  * here.
  * @module
  */
+import { detachOwnBuffer } from "../../base/bytes.ts";
 import { outputGate } from "../../base/output-gate.ts";
 import type { NativeSocket, NativeSockets, SocketEvents } from "../../platform/net/sockets.ts";
 import type { BufferPool, Chunk } from "../../resp/pool.ts";
@@ -166,6 +167,12 @@ export class NativeTransport implements Transport, SocketEvents, Sender {
     this.waiting.push({ buffer, chunk: null, at: 0, end: end - at });
   }
 
+  /** Slow readers would otherwise leave as much garbage behind as they have unread output. */
+  private release({ buffer, chunk }: Waiting): void {
+    if (chunk === null) detachOwnBuffer(buffer);
+    else this.shared.pool.give(chunk);
+  }
+
   writable(): void {
     const { waiting, socket } = this;
     let left = turnBytesMax;
@@ -180,7 +187,7 @@ export class NativeTransport implements Transport, SocketEvents, Sender {
       left -= sent;
       if (part.at < part.end) break;
       waiting.shift();
-      if (part.chunk !== null) this.shared.pool.give(part.chunk);
+      this.release(part);
       if (left <= 0) break;
     }
     if (this.encrypted) this.resized();
@@ -232,7 +239,7 @@ export class NativeTransport implements Transport, SocketEvents, Sender {
     if (this.socket.closed) return;
     this.shared.outbox.send();
     this.socket.close(orderly);
-    for (const { chunk } of this.waiting) if (chunk !== null) this.shared.pool.give(chunk);
+    for (const part of this.waiting) this.release(part);
     this.waiting = [];
     this.unsentBytes = 0;
   }
