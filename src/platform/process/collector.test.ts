@@ -20,6 +20,18 @@ function processOf(mebibytes: number) {
   return { state, collector };
 }
 
+/** A process with this much anonymous memory, and 50 MiB of the program's files. */
+function containerOf(memory: number, mebibytes: number) {
+  const state = { mebibytes };
+  const collector = collectorWithin(memory * mebibyte, {
+    residentBytes: () => (state.mebibytes + 50) * mebibyte,
+    anonymousBytes: () => state.mebibytes * mebibyte,
+    cpuMs: () => 0,
+    collect() {},
+  });
+  return { state, collector };
+}
+
 test("collector: the heap is shrunk near the limit, and again only after it has grown", () => {
   const { state, collector } = processOf(700);
   expect([collector(0, false), collector(0, true), state.shrinks]).toEqual([false, true, 0]);
@@ -39,13 +51,18 @@ test("collector: shrinking takes about half of the time at most", () => {
 
 test("collector: without a node's settings, it runs only near the limit of a container", () => {
   const collects = (mebibytes: number, memory: number) =>
-    collectorWithin(memory * mebibyte, {
-      residentBytes: () => mebibytes * mebibyte,
-      cpuMs: () => 0,
-      collect() {},
-    })?.(mebibyte, true);
+    containerOf(memory, mebibytes).collector?.(mebibyte, true);
   expect([collects(500, 1024), collects(700, 1024)]).toEqual([false, true]);
   expect(collects(15_000, 16_384)).toBeUndefined();
+});
+
+test("collector: with little memory, it ignores the program's files, and takes small steps", () => {
+  const { state, collector } = containerOf(192, 0);
+  const shrinks = [150, 155, 159, 162].map((mebibytes) => {
+    state.mebibytes = mebibytes;
+    return collector?.(0, false);
+  });
+  expect(shrinks).toEqual([false, true, false, true]);
 });
 
 test("collector: an application's contexts get no function gc", () => {

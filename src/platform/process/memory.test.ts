@@ -1,7 +1,7 @@
 // Goal: the memory limit of a container is found, whichever group of the hierarchy sets it.
 // Method: the files of the kernel, as they look on common systems.
 import { expect, test } from "vitest";
-import { memoryBytes, memoryLimit } from "./memory.ts";
+import { anonymousBytes, memoryBytes, memoryLimit, residentBytes } from "./memory.ts";
 
 const mebibyte = 1 << 20;
 
@@ -63,4 +63,9 @@ test("memory: version 1, nested groups", () => {
 test("memory: without limits or without the files, the machine's memory counts", () => {
   expect(memoryLimit(kernel({}))).toBe(Number.POSITIVE_INFINITY);
   expect(memoryBytes(kernel({}))).toBeGreaterThan(64 * mebibyte);
+});
+
+test.runIf(process.platform === "linux")("memory: the anonymous size omits the program", () => {
+  expect(anonymousBytes()).toBeGreaterThan(1 << 20);
+  expect(anonymousBytes()).toBeLessThan(residentBytes() - (1 << 20));
 });

@@ -75,6 +75,38 @@ test("volumes: healthy ones share a thread, and those that hang delay no other",
   expect(volumes.threadCount).toBe(1);
 });
 
+test.for([
+  { isFrugal: false, threadCount: 2 },
+  { isFrugal: true, threadCount: 1 },
+])("volumes: a slow call starts a second thread unless memory is short: %o", async (row) => {
+  const volumes = filled("/slow", "/a");
+  volumes.threads.isFrugal = row.isFrugal;
+  void pause(800).then(volumes.hang("/slow"));
+  await Promise.all([volumes.read("/slow"), volumes.read("/a")]);
+  expect(volumes.threadCount).toBe(row.threadCount);
+});
+
+test("volumes: if memory is short, any number that hang delay another by a second", async () => {
+  const volumes = filled("/a");
+  volumes.threads.isFrugal = true;
+  volumes.hang("/hung");
+  const hung = [1, 2, 3, 4, 5].map((n) => outcome(volumes.read(`/hung/${n}`)));
+  expect(await timed(volumes.read("/a"))).toEqual(["done", 1]);
+  await Promise.all(hung);
+});
+
+test("volumes: if memory is short, a long call delays another by a second", async () => {
+  const run = async ({ args, words }: Request): Promise<Answer> => {
+    for (let step = 0; args[0] === "/long" && step < 100; step++)
+      await pause(100).then(() => new CallControl(words).progressed());
+    return { result: [] };
+  };
+  const threads = new VolumeThreads(systemScheduler, () => ({ run, end() {} }));
+  threads.isFrugal = true;
+  const calls = ["/long", "/a"].map((subject) => timed(threads.run({ subject }, "list", subject)));
+  expect((await Promise.all(calls)).map(([, seconds]) => seconds)).toEqual([10, 1]);
+});
+
 test("volumes: the threads are bounded, however many paths hang", async () => {
   const volumes = filled();
   volumes.hang("/");
