@@ -9,7 +9,7 @@ import { call } from "../replica/api/call.ts";
 import { Args } from "../state/commands/args.ts";
 import type { CommandSpec } from "../state/commands/command.ts";
 import { mget } from "../state/commands/strings/mget.ts";
-import { openTestNode, type TestNode } from "./testing/harness.ts";
+import { fresh, openTestNode, type TestNode } from "./testing/harness.ts";
 
 const roomy = { flushBytes: 64 << 20, flushIntervalMs: 60_000, logFileBytes: 8 << 20 };
 const endless = "while true do end";
@@ -99,7 +99,7 @@ test("memory: below 512 MiB, the limits shrink at level 6, and a replay ends ali
   const small = { memoryBytes: 192 << 20, build: { ...thisBuild, initialLevel: 5 } };
   node = await openTestNode(disk, options, small);
   expect(await node.run("setrange", "k", "12000000", "x")).toBe(":12000001\r\n");
-  await node.node.raiseFeatureLevel(6);
+  await node.node.keys.raiseLevel(fresh(), 6);
   const refusal = /STRING_TOO_LONG.*the limit is 8 MiB, .* at least 216 MiB/;
   expect(await node.run("setrange", "k", "12000001", "x")).toMatch(refusal);
   expect(await script("redis.call('append', 'k', 'x')")).toMatch(refusal);

@@ -253,6 +253,10 @@ test("parser: nothing is skipped for a changed limit, a stranger or malformed in
   expect(errorOf(smallParser({ queryBytesMax: 5000 }), ...halves)).toMatch(/query buffer/);
   const stranger = Object.assign(smallParser(), { authenticated: false });
   expect(errorOf(stranger, values(20_000))).toMatch(/unauthenticated/);
-  for (const text of ["*1\r\n$536870913\r\n", "*9\r\n$1\r\na\r\n+a\r\n", `*9\r\n$${"1".repeat(20)}`])
+  for (const text of [
+    "*1\r\n$536870913\r\n",
+    "*9\r\n$1\r\na\r\n+a\r\n",
+    `*9\r\n$${"1".repeat(20)}`,
+  ])
     expect(errorOf(smallParser(), Buffer.from(text))).toMatch(/invalid bulk length/);
 });

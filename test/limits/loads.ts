@@ -6,7 +6,7 @@
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { expect } from "vitest";
-import { cacheBytesFor } from "../../src/base/memory-budget.ts";
+import { cacheBytesFor, clientsFor } from "../../src/base/memory-budget.ts";
 import { cursorsMax } from "../../src/state/search/aggregation/cursors.ts";
 import { searchLimits } from "../../src/state/search/schema/definition.ts";
 import { bytes, type Command, type Container, mebibyte, times } from "./container.ts";
@@ -137,8 +137,9 @@ export const clientLoads: Loads = {
   "watched keys": (node) => crowd(node, (n) => [["WATCH", ...names(node, n)]]),
   subscriptions: (node) => crowd(node, (n) => [["SUBSCRIBE", ...names(node, n)]]),
   async "the most connections"(node) {
-    // The other loads and the requests need a few of the 10,000.
-    for (let n = 0; n < 99; n++) {
+    // The other loads and the requests need a few of them.
+    const count = Math.min(10_000, clientsFor(node.mib * mebibyte)) - 100;
+    for (let n = 100; n <= count; n += 100) {
       const replies = await Promise.all(times(100, () => node.connect().send([["PING"]])));
       expect(replies.join()).not.toContain("closed");
     }

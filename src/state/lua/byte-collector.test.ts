@@ -4,7 +4,7 @@ import { ByteCollector, collectedBytesMax } from "./byte-collector.ts";
 import { ScriptStopped } from "./imports.ts";
 
 function lengthAtStop(earlierBytes: number): number {
-  const out = new ByteCollector({ collectedBytesMax });
+  const out = new ByteCollector({ collectedBytesMax, bufferBytes: 0 });
   out.need(earlierBytes);
   out.begin();
   const fill = (): never => {

@@ -3,6 +3,7 @@
  * @module
  */
 import { detachBuffer } from "../../base/bytes.ts";
+import { makeRoom } from "../../base/garbage.ts";
 import { ScriptStopped } from "./imports.ts";
 import type { LuaInstance } from "./instance.ts";
 
@@ -10,6 +11,8 @@ const smallestBytes = 4096;
 const bytesKeptMax = 1 << 20;
 /** A longer string would not fit into a script's memory, which has to hold two copies of it. */
 export const collectedBytesMax = 64 << 20;
+
+type Owner = Pick<LuaInstance, "collectedBytesMax" | "bufferBytes">;
 
 export class ByteCollector {
   buffer: Buffer = Buffer.allocUnsafeSlow(smallestBytes);
@@ -19,25 +22,29 @@ export class ByteCollector {
    * which differ between replicas, so it must not decide that.
    */
   private reserved = smallestBytes;
-  private readonly limit: Pick<LuaInstance, "collectedBytesMax">;
+  private readonly owner: Owner;
 
-  constructor(limit: Pick<LuaInstance, "collectedBytesMax">) {
-    this.limit = limit;
+  constructor(owner: Owner) {
+    this.owner = owner;
   }
 
   begin(): void {
     this.at = 0;
     this.reserved = smallestBytes;
-    if (this.buffer.length > bytesKeptMax) this.buffer = Buffer.allocUnsafeSlow(smallestBytes);
+    if (this.buffer.length <= bytesKeptMax) return;
+    this.owner.bufferBytes -= this.buffer.length - smallestBytes;
+    this.buffer = Buffer.allocUnsafeSlow(smallestBytes);
   }
 
   /** Reserves space for `bytes` more bytes. */
   need(bytes: number): void {
     if (this.at + bytes <= this.reserved) return;
-    if (this.at + bytes > this.limit.collectedBytesMax) throw new ScriptStopped("memory");
+    if (this.at + bytes > this.owner.collectedBytesMax) throw new ScriptStopped("memory");
     this.reserved = (this.at + bytes) * 2;
     const old = this.buffer;
     if (this.reserved <= old.length) return;
+    makeRoom(this.reserved);
+    this.owner.bufferBytes += this.reserved - old.length;
     this.buffer = Buffer.allocUnsafeSlow(this.reserved);
     old.copy(this.buffer, 0, 0, this.at);
     detachBuffer(old);

@@ -8,8 +8,8 @@ import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { makeRoom, noteGarbage } from "../../base/garbage.ts";
 import type { Reply } from "../../resp/reply.ts";
-import { globalsIndex, registryIndex } from "./api.ts";
 import { type MemoryLimits, mebibytes } from "../keyspace/memory-limits.ts";
+import { globalsIndex, registryIndex } from "./api.ts";
 import { collectedBytesMax } from "./byte-collector.ts";
 import { JsonOptions } from "./cjson/options.ts";
 import { addFunctions } from "./host-functions.ts";
@@ -181,7 +181,10 @@ export class LuaEngine {
   }
 
   private get isSpent(): boolean {
-    return this.hasCrashed || this.heapBytes > heapKeptBytesMax;
+    const { heapBytes, lua } = this;
+    if (this.hasCrashed || heapBytes > heapKeptBytesMax) return true;
+    // Only the limit of a small node is low enough for this.
+    return heapBytes + lua.bufferBytes > lua.collectedBytesMax + heapKeptBytesMax / 4;
   }
 
   /** Only the garbage collector can free the memory of an instance. */
@@ -338,9 +341,9 @@ export class LuaEngine {
    */
   private limit({ budget }: ScriptCall): void {
     if (budget === undefined) return;
-    const { scriptHeapMax, scriptReplyMax } = budget.memory;
+    const { scriptHeapMax, scriptReplyMax, scale = 1 } = budget.memory;
     this.state.tape.bytesMax = scriptReplyMax;
-    this.lua.collectedBytesMax = Math.min(collectedBytesMax, scriptHeapMax);
+    if (scale < 1) this.lua.collectedBytesMax = scriptReplyMax;
     this.lua.watch(() => {
       const { heapBytes } = this;
       if (heapBytes > scriptHeapMax) throw new ScriptStopped("memory");

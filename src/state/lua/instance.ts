@@ -45,7 +45,9 @@ export class LuaInstance implements Instance {
   /** Length of the string that was last located with `stringAt`, `checkString` or `located`. */
   length = 0;
   /** The longest string that a library may build in the current run. */
-  collectedBytesMax = 0;
+  collectedBytesMax = Number.POSITIVE_INFINITY;
+  /** The memory that the libraries keep for such strings. */
+  bufferBytes = 0;
   private readonly lengthAt: number;
   private readonly recordAt: number;
   private readonly scratch: number;

@@ -3,6 +3,7 @@
  * the interpreter. What is cached affects only speed.
  * @module
  */
+import { makeRoom, noteGarbage } from "../../base/garbage.ts";
 import type { Reply } from "../../resp/reply.ts";
 import type { LoadedLibrary, LoadedScript, LuaEngine, ScriptCall } from "./engine.ts";
 import { imageBytes, type MemoryImage } from "./image.ts";
@@ -36,7 +37,7 @@ class Kept<Code extends { readonly image: MemoryImage }> {
   get(name: string, load: () => Code): Code {
     const known = this.entries.get(name);
     const code = known ?? load();
-    if (known === undefined) this.makeRoom(imageBytes(code.image));
+    if (known === undefined) this.admit(imageBytes(code.image));
     // Move the code to the end of the LRU order.
     else this.entries.delete(name);
     this.entries.set(name, code);
@@ -48,12 +49,14 @@ class Kept<Code extends { readonly image: MemoryImage }> {
     this.bytes = 0;
   }
 
-  private makeRoom(bytes: number): void {
+  private admit(bytes: number): void {
+    makeRoom(bytes);
     this.bytes += bytes;
     for (const [name, { image }] of this.entries) {
       if (this.bytes <= this.bytesMax) return;
       this.entries.delete(name);
       this.bytes -= imageBytes(image);
+      noteGarbage(imageBytes(image));
     }
   }
 }

@@ -50,7 +50,11 @@ function holdsMoreThan(bytesMax: number, run: () => Cost): boolean {
  * @param judgesTime - False: the result does not depend on the machine.
  * @param shrinks - True if the log entry carries all limits of the trial.
  */
-export function judge({ name, unitsMax, run }: Trial, judgesTime = true, shrinks = false): Finding | null {
+export function judge(
+  { name, unitsMax, run }: Trial,
+  judgesTime = true,
+  shrinks = false,
+): Finding | null {
   const screening = new GrowthProbe(suspectBytes, "with garbage");
   const first = probing(screening, run);
   const { allocatedBytes, backgroundUnits = 0 } = first;

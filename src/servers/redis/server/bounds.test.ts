@@ -40,7 +40,10 @@ test("output: the limit holds for the sum of many clients", () => {
 });
 
 test("output: the part of a long value that has been sent counts until the rest follows", () => {
-  for (const [sentHeldBytes, isAllKept] of [[400_000, false], [0, true]] as const) {
+  for (const [sentHeldBytes, isAllKept] of [
+    [400_000, false],
+    [0, true],
+  ] as const) {
     const server = new FakeServer();
     server.redis.totalOutput.bytesMax = 8 << 20;
     server.connect().call("SETRANGE k 10000 v");
