@@ -322,6 +322,16 @@ test("chart: the sentinel port of a single node announces the name of the Servic
   expect(strongroom.containers[0].env).toContainEqual(announce);
 });
 
+test("chart: a node gets 1 GiB unless it asks for less, and its probes start no process", () => {
+  const nodeWith = (...flags: string[]) => podsOf(render(...flags)).strongroom.containers[0];
+  const sized = (memory: string) => ({ requests: { memory }, limits: { memory } });
+  expect(nodeWith("--set", "kek.existingSecret=kek").resources).toMatchObject(sized("1Gi"));
+  const small = nodeWith("--values", join(chart, "examples/small.yaml"));
+  expect(small.resources).toMatchObject(sized("256Mi"));
+  for (const probe of ["startupProbe", "livenessProbe", "readinessProbe"])
+    expect(small[probe]).toHaveProperty("httpGet");
+});
+
 test("chart: a KEK that the node would refuse fails before the installation", () => {
   expect(() => template(["--set", "kek.services={aws-kms:x}"])).toThrow(/kek.services/);
 });

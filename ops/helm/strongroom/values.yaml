@@ -159,7 +159,8 @@ statePersistence:
   size: 1Gi
   storageClass: ""
 
-# The node sizes its cache by the limit of memory.
+# The memory limit decides the size of the cache, the number of keys and the largest value. A single
+# node also works with 256Mi; see examples/small.yaml.
 resources:
   requests: { cpu: 250m, memory: 1Gi }
   limits: { memory: 1Gi }
