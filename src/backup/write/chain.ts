@@ -7,6 +7,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { parseError, StrongroomError } from "../../base/errors.ts";
+import { makeRoom } from "../../base/garbage.ts";
 import { exponentialBackoff } from "../../base/retry.ts";
 import { TurnQueue } from "../../base/turn-queue.ts";
 import type { Content, DataKey, Origin, Progress } from "../../formats/backup/content.ts";
@@ -131,6 +132,7 @@ export class Chain {
     const salt = random.public(recordSaltBytes);
     const header = { ...place, number, previous: timeline.digest, writerEpoch, salt };
     const record = sealRecord(primitives, key, header, content);
+    makeRoom(record.length);
     const sentMs = scope.monotonicMs;
     await scope.upload(scope.context.jobs.entries, recordName(place, number), record);
     scope.signal.throwIfAborted();

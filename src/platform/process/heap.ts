@@ -5,7 +5,12 @@
  * process.
  * @module
  */
+
+import { setFlagsFromString } from "node:v8";
+import { isCramped, isSmall } from "../../base/memory-budget.ts";
+import { NodeDisk } from "../disk/disk.ts";
 import { loadNative, type NativeHeap } from "../native/native.ts";
+import { anonymousBytes, memoryBytes } from "./memory.ts";
 
 /** Time between two checks. A check takes 10 µs, and returning 50 MiB takes half a millisecond. */
 const periodMs = 1000;
@@ -36,8 +41,22 @@ export class HeapTrimmer {
   }
 }
 
-/** Starts trimming for the lifetime of this process. Does nothing without the addon. */
+/**
+ * A collection near the memory limit also shrinks the young generation. If that grew again at once,
+ * the next collection would follow, and a busy node would spend half of its time on them.
+ */
+function keepYoungGenerationSmall(limitBytes: number): void {
+  const timer = setInterval(() => {
+    if (!isCramped(anonymousBytes(), limitBytes)) return;
+    setFlagsFromString("--semi-space-growth-factor=1");
+    clearInterval(timer);
+  }, periodMs).unref();
+}
+
+/** Starts trimming for the lifetime of this process. The allocator's part needs the addon. */
 export function keepHeapTrim(): void {
+  const limitBytes = memoryBytes(new NodeDisk());
+  if (isSmall(limitBytes)) keepYoungGenerationSmall(limitBytes);
   const native = loadNative();
   if (native === null) return;
   const trimmer = new HeapTrimmer(native);

@@ -7,6 +7,7 @@
  */
 
 import type { IncomingMessage } from "node:http";
+import { makeRoom } from "../../base/garbage.ts";
 import { queueRequestBytesFor } from "../../base/memory-budget.ts";
 import { SqsError } from "../sqs/errors.ts";
 import { freeBytesMax, MemoryLimiter } from "../sqs/memory-limiter.ts";
@@ -17,6 +18,8 @@ export type Head = Omit<SqsRequest, "body">;
 
 /** A message can be up to 1 MiB, and JSON may encode a byte as six characters. */
 const bodyBytesMax = 7 << 20;
+/** The chunks, their concatenation, its text and the parsed message all become garbage. */
+const bodyCopies = 4;
 /**
  * A rejected body is read up to this length, because most clients read no reply until they have
  * sent it all.
@@ -92,6 +95,7 @@ export class BodyReader {
       if (Math.max(bytes, stated) > bodyBytesMax)
         refusal ??= this.service.refuse(head.headers, tooLarge());
       if (refusal === null) chunks.push(chunk);
+      makeRoom(chunk.length * bodyCopies);
       // Waiting would not save any memory once the whole body has arrived.
       if (bytes > freeBytesMax && bytes < stated) admitted ??= admit();
     });

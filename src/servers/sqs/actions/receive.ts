@@ -3,7 +3,9 @@
  * them. A receive that finds nothing is a read.
  * @module
  */
+
 import { StrongroomError } from "../../../base/errors.ts";
+import { makeRoom } from "../../../base/garbage.ts";
 import { visibilitySecondsMax } from "../../../state/commands/queues/change-visibility.ts";
 import { decodeMessage, type Message } from "../../../state/commands/queues/message.ts";
 import { isFifoName, Queue } from "../../../state/commands/queues/queue.ts";
@@ -171,6 +173,8 @@ export async function contentsOf(call: Call, name: string, messages: readonly Me
     exchange.onClose(resolve);
   });
   if (exchange.isClosed) return [];
+  // The contents, their text and the encoded reply all become garbage.
+  makeRoom(3 * bytes);
   const read = (some: readonly Message[]) =>
     call.look((db) => {
       const queue = new Queue(db, name);

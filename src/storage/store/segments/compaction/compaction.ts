@@ -11,6 +11,7 @@
 
 import { detachBuffer } from "../../../../base/bytes.ts";
 import { isStrongroomError, type StrongroomError } from "../../../../base/errors.ts";
+import { makeRoom } from "../../../../base/garbage.ts";
 import type { Random, Scheduler } from "../../../../base/ports.ts";
 import {
   commitTsAt,
@@ -156,6 +157,7 @@ export class Compaction {
       const commitTs = entries.readBigUInt64BE(at + commitTsAt);
       if (oldest === null || commitTs < oldest) oldest = commitTs;
     }
+    detachBuffer(entries);
     return oldest;
   }
 
@@ -167,6 +169,7 @@ export class Compaction {
     const { directory } = this.input;
     const { number, keyId } = segment.header;
     const { length, lastMac, path } = segment;
+    makeRoom(segment.records * hintEntryBytes);
     if (keyId !== 0 || segment.deadBytes >= segment.recordBytes) {
       const identity = { keyId, number, length, lastMac };
       const keys = rawFileKeys(this.input, segment.header);

@@ -2,7 +2,9 @@
  * Settings of the compactor.
  * @module
  */
+
 import type { Alarm } from "../../../../base/alarm.ts";
+import { hintBytesFor } from "../../../../base/memory-budget.ts";
 
 export interface CompactorOptions {
   /** If false, compactions run only on request: `rewrite`, `order`, `compact`, `clearControls`. */
@@ -22,6 +24,8 @@ export interface CompactorOptions {
   readonly stepBytes: number;
   /** Maximum live bytes copied by one compaction, unless a single segment holds more. */
   readonly outputBytes: number;
+  /** Memory for the hints of one compaction's segments, unless a single segment needs more. */
+  readonly hintBytes: number;
   /** Reports a problem that needs an operator. */
   readonly alarm: Alarm;
 }
@@ -53,5 +57,6 @@ export const compactorDefaults: CompactorOptions = {
   idleBytes: 0,
   stepBytes: 1024 * 1024,
   outputBytes: 56 * 1024 * 1024,
+  hintBytes: hintBytesFor(Number.POSITIVE_INFINITY),
   alarm: () => {},
 };

@@ -55,8 +55,8 @@ import { type RewriteProgress, type RewriteRequest, RewriteRequests } from "./re
 /** Factor applied to the copy rate while many bytes are being flushed. */
 const busyShare = 1 / 2;
 const victimsMax = 32;
-/** A compaction keeps about 63 bytes for each record of its segments in memory. */
-const recordsMax = 1 << 18;
+/** A compaction keeps about this many bytes for each record of its segments in memory. */
+const heldRecordBytes = 64;
 /** The index is crowded if fewer than this fraction of its slots are free, and more are dead. */
 const spareSlotsShare = 1 / 10;
 /** An open segment that is almost entirely dead is closed early only if that frees this much. */
@@ -420,6 +420,7 @@ export class Compactor {
   private fitting(due: readonly Segment[]): Segment[] {
     const victims: Segment[] = [];
     const { roomBytes } = this.shortage;
+    const recordsMax = this.options.hintBytes / heldRecordBytes;
     let live = 0;
     let records = 0;
     for (const segment of due) {

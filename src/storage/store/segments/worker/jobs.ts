@@ -5,6 +5,7 @@
  */
 
 import { assert } from "../../../../base/assert.ts";
+import { detachBuffer } from "../../../../base/bytes.ts";
 import { type ErrorCode, StrongroomError } from "../../../../base/errors.ts";
 import type { Disk } from "../../../../base/ports.ts";
 import type { CommitFields } from "../../../../formats/codec/record.ts";
@@ -269,6 +270,8 @@ export class StoreJobs {
     const writer = this.writer(number);
     writer.close();
     this.writers.delete(number);
+    // A flush and a compaction may share this thread, which rarely collects its garbage.
+    if (this.spare !== null) detachBuffer(this.spare.entries);
     this.spare = writer.hint.clear();
     this.endCopy();
     return { ...done, length: writer.position };
