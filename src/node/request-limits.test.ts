@@ -110,3 +110,23 @@ test("memory: below 512 MiB, the limits shrink at level 6, and a replay ends ali
   expect(await node.run("strlen", "k")).toBe(":12000001\r\n");
   expect(await node.run("append", "k", "x")).toBe(":12000002\r\n");
 });
+
+test("memory: a library that is too large fails alike, whether or not it is cached", async () => {
+  const library = (doublings: number): string =>
+    `#!lua name=l${doublings}\nlocal s = 'x' for n = 1, ${doublings} do s = s .. s end ` +
+    `redis.register_function('f${doublings}', function() return #s end)`;
+  const options = { ...roomy, valueBytesMax: 2 << 20 };
+  const small = { memoryBytes: 192 << 20, build: { ...thisBuild, initialLevel: 5 } };
+  const disk = new MemoryDisk();
+  node = await openTestNode(disk, options, small);
+  await node.run("function", "load", library(22));
+  expect(await node.run("fcall", "f22", "0")).toBe(`:${2 ** 22}\r\n`);
+  await node.node.keys.raiseLevel(fresh(), 6);
+  const cached = await node.run("fcall", "f22", "0");
+  expect(cached).toContain("the limit for loading is 4 MiB");
+  await node.node.close();
+  node = await openTestNode(disk, options, small);
+  expect(await node.run("fcall", "f22", "0")).toBe(cached);
+  await node.run("function", "load", library(19));
+  expect(await node.run("fcall", "f19", "0")).toBe(`:${2 ** 19}\r\n`);
+});

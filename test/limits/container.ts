@@ -144,7 +144,6 @@ export class Container {
     const reply = await this.send([["INCR", "writes"]]);
     expect(reply, `${step}\n${process?.output.slice(-3000)}`).toContain(`:${++this.writes} `);
     const peakMib = this.sampler ? this.anonymousMib + marginMib : this.statusMib("VmHWM");
-    if (globalThis.process.env.PEAKS) console.log(`PEAK ${peakMib} ${step}`);
     expect.soft(peakMib, `MiB for ${step}`).toBeLessThanOrEqual(this.mib);
     this.anonymousMib = 0;
     // See proc_pid_clear_refs(5): this resets the peak.

@@ -45,6 +45,10 @@ test("192 MiB: each request fits or is refused", longRun, async () => {
     expect.soft(reply, source).toMatch(/SCRIPT_TOO_LARGE.*the limit is 8 MiB/);
     await node.check(source);
   }
+  const library = "#!lua name=greedy\nlocal s = 'x' for n = 1, 27 do s = s .. s end";
+  expect(await node.send([["FUNCTION", "LOAD", library]])).toContain("SCRIPT_TOO_LARGE");
+  await node.send([["EVAL", `local t = {${"{},".repeat(600_000)}}`, 1, "key:0"]]);
+  await node.check("loading large code");
   await node.send(times(1000, (n) => ["EVAL", `return ${n}`, 1, "key:0"]));
   await node.check("many scripts");
   await restart(node, "the requests");

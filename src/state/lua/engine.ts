@@ -104,7 +104,7 @@ function limitsText(memory: ScriptBudget["memory"]): string {
   return memory.explain?.(memory.scriptHeapMax, 1, limit) ?? `the limit is ${limit}`;
 }
 
-const stopText = (reason: StopReason, memory?: ScriptBudget["memory"]): string => {
+const stopText = (reason: StopReason, detail?: string): string => {
   const codes = {
     fuel: "SCRIPT_TOO_LONG",
     depth: "SCRIPT_TOO_DEEP",
@@ -112,7 +112,6 @@ const stopText = (reason: StopReason, memory?: ScriptBudget["memory"]): string =
     time: "READ_TIMED_OUT",
     crash: "SCRIPT_CRASHED",
   } as const;
-  const detail = reason === "memory" && memory ? limitsText(memory) : undefined;
   return new StrongroomError(codes[reason], detail).explain();
 };
 
@@ -213,8 +212,8 @@ export class LuaEngine {
    *   result.
    * @throws ScriptError
    */
-  load(name: string, source: Buffer, fuel = fuelMax): LoadedScript {
-    return this.loading(fuel, () => {
+  load(name: string, source: Buffer, fuel = fuelMax, heapBytesMax = Infinity): LoadedScript {
+    return this.loading(fuel, heapBytesMax, () => {
       this.compile(source, sourceName, "Error compiling script (new function): ");
       const { api, main: L } = this.lua;
       const reference = api.luaL_ref(L, registryIndex);
@@ -232,8 +231,8 @@ export class LuaEngine {
    * Runs the code of a library, which registers its functions.
    * @throws ScriptError
    */
-  loadLibrary(source: Buffer, fuel = fuelMax): LoadedLibrary {
-    return this.loading(fuel, () => {
+  loadLibrary(source: Buffer, fuel = fuelMax, heapBytesMax = Infinity): LoadedLibrary {
+    return this.loading(fuel, heapBytesMax, () => {
       const { lua } = this;
       const { api, main: L } = lua;
       const registered: LibraryFunctions = new Map();
@@ -245,6 +244,7 @@ export class LuaEngine {
       const compiling = this.usedOf(this.loadingFuel);
       this.loadingFuel = Math.min(compiling + libraryFuel, fuel);
       lua.fuel = this.loadingFuel - compiling;
+      this.watchHeap(heapBytesMax);
       if (api.lua_pcall(L, 0, 0, 2) !== 0) {
         if (lua.isType(L, -1, "table")) lua.pushRaw(L, -1, "err");
         throw new ScriptError(`Error registering functions: ${lua.text(L, -1)}`);
@@ -269,16 +269,29 @@ export class LuaEngine {
     lua.pop(L);
   }
 
-  private loading<Result>(fuel: number, load: () => Result): Result {
+  private checkHeap(bytesMax: number): void {
+    if (this.heapBytes > bytesMax) throw new ScriptStopped("memory");
+  }
+
+  private watchHeap(bytesMax: number): void {
+    if (bytesMax < Infinity) this.lua.watch(() => this.checkHeap(bytesMax));
+  }
+
+  private loading<Result>(fuel: number, heapBytesMax: number, load: () => Result): Result {
     assert(!this.isRunning, "a script was loaded inside another script");
     this.loadingFuel = Math.min(compileFuel, fuel);
     this.restore(this.base, this.loadingFuel);
+    this.watchHeap(heapBytesMax);
     try {
-      return load();
+      const loaded = load();
+      this.checkHeap(heapBytesMax);
+      return loaded;
     } catch (error) {
       const reason = stopReason(error, null);
       this.hasCrashed = reason === "crash";
-      const failure = reason === null ? error : new ScriptError(stopText(reason));
+      const isLimited = reason === "memory" && heapBytesMax < Infinity;
+      const detail = isLimited ? `the limit for loading is ${mebibytes(heapBytesMax)}` : undefined;
+      const failure = reason === null ? error : new ScriptError(stopText(reason, detail));
       if (failure instanceof ScriptError)
         failure.fuel = this.usedOf(this.loadingFuel) + this.fixedFuel(this.base);
       throw failure;
@@ -317,7 +330,8 @@ export class LuaEngine {
       if (reason === null) throw error;
       this.hasCrashed = reason === "crash";
       state.tape.clear();
-      state.tape.error(`ERR ${stopText(reason, call.budget?.memory)}`);
+      const memory = reason === "memory" ? call.budget?.memory : undefined;
+      state.tape.error(`ERR ${stopText(reason, memory && limitsText(memory))}`);
     } finally {
       this.isRunning = false;
       state.host = null;

@@ -34,8 +34,11 @@ class Kept<Code extends { readonly image: MemoryImage }> {
     return this.entries.has(name);
   }
 
-  get(name: string, load: () => Code): Code {
+  /** @param load - Must fail if the code has more than `heapBytesMax`. */
+  get(name: string, heapBytesMax: number, load: () => Code): Code {
     const known = this.entries.get(name);
+    // The failure must be the same as on a replica that has not loaded the code.
+    if (known !== undefined && known.image.heap.length > heapBytesMax) return load();
     const code = known ?? load();
     if (known === undefined) this.admit(imageBytes(code.image));
     // Move the code to the end of the LRU order.
@@ -137,13 +140,20 @@ export class ScriptRuntime {
    * @param name - SHA-1 of its source, in hexadecimal.
    * @throws ScriptError if the source cannot be compiled.
    */
-  load(name: string, source: () => Buffer, fuel?: number): LoadedScript {
-    return this.scripts.get(name, () => this.engine.load(name, source(), fuel));
+  load(name: string, source: () => Buffer, fuel?: number, heapBytesMax = Infinity): LoadedScript {
+    const load = () => this.engine.load(name, source(), fuel, heapBytesMax);
+    return this.scripts.get(name, heapBytesMax, load);
   }
 
   /** Returns a function library that is ready to run. @throws ScriptError */
-  loadLibrary(name: string, source: () => Buffer, fuel?: number): LoadedLibrary {
-    return this.libraries.get(name, () => this.engine.loadLibrary(source(), fuel));
+  loadLibrary(
+    name: string,
+    source: () => Buffer,
+    fuel?: number,
+    heapBytesMax = Infinity,
+  ): LoadedLibrary {
+    const load = () => this.engine.loadLibrary(source(), fuel, heapBytesMax);
+    return this.libraries.get(name, heapBytesMax, load);
   }
 
   /** Runs a script and writes one reply. @returns the fuel that it has used. */

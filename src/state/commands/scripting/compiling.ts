@@ -22,12 +22,15 @@ const bytesPerUnit = 8;
 export function compiled<Code extends { readonly image: MemoryImage }>(
   budget: Budget,
   digest: string,
-  load: (fuel: number) => Code,
+  load: (fuel: number, heapBytesMax: number) => Code,
 ): Code {
   const isPaid = budget.compiled.has(digest);
+  const { scale, scriptHeapMax } = budget.memory;
+  // Loaded code is kept as a copy of the heap.
+  const heapBytesMax = scale < 1 ? scriptHeapMax / 2 : Number.POSITIVE_INFINITY;
   let code: Code;
   try {
-    code = load(isPaid ? budgetMax : Math.floor(Math.min(budget.left, budgetMax)));
+    code = load(isPaid ? budgetMax : Math.floor(Math.min(budget.left, budgetMax)), heapBytesMax);
   } catch (error) {
     if (!(error instanceof ScriptError)) throw error;
     budget.pay(error.fuel);
@@ -36,7 +39,7 @@ export function compiled<Code extends { readonly image: MemoryImage }>(
   if (isPaid) return code;
   const bytes = imageBytes(code.image);
   budget.pay(code.image.fuel + bytes / bytesPerUnit);
-  if (budget.compiledBytes + bytes > keptBytesMax / 2) budget.forgetCompiled();
+  if (budget.compiledBytes + bytes > (keptBytesMax * scale) / 2) budget.forgetCompiled();
   budget.compiled.add(digest);
   budget.compiledBytes += bytes;
   return code;

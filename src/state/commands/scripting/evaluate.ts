@@ -36,7 +36,8 @@ export function innerOf({ inner }: CommandContext): InnerCommands {
 /** Compiles a script if it is not in memory. @throws CommandError */
 export function loadScript(context: CommandContext, name: string, source: Buffer): LoadedScript {
   const { scripts } = innerOf(context);
-  const load = (fuel: number) => scripts.load(name, () => withoutShebang(source), fuel);
+  const load = (fuel: number, heapBytesMax: number) =>
+    scripts.load(name, () => withoutShebang(source), fuel, heapBytesMax);
   return compiled(context.keyspace.budget, name, load);
 }
 

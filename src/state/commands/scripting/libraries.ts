@@ -63,7 +63,9 @@ function load(
   source: Buffer,
 ): LoadedLibrary {
   const code = (): Buffer => source.subarray(source.indexOf(line));
-  return compiled(budget, `library ${digest}`, (fuel) => scripts.loadLibrary(digest, code, fuel));
+  return compiled(budget, `library ${digest}`, (fuel, heapBytesMax) =>
+    scripts.loadLibrary(digest, code, fuel, heapBytesMax),
+  );
 }
 
 /** Checks and runs the source of a new library. @throws CommandError */
