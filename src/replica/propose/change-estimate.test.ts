@@ -114,13 +114,13 @@ test("estimate: a large value counts once, with its greatest length", () => {
 });
 
 /** A proposer with a log in which the test completes the appends. */
-function rigProposer() {
+function rigProposer(memoryBytes = Number.POSITIVE_INFINITY) {
   const turns: (() => void)[] = [];
   const appended: AppendDone[] = [];
   const state = { backpressure: false };
   const log = { append: (_: Uint8Array, done: AppendDone) => void appended.push(done) };
   const proposer: Proposer = new Proposer({
-    settings: { workBudget: 2 ** 31 - 1, memory: widestLimits },
+    settings: { workBudget: 2 ** 31 - 1, memory: widestLimits, memoryBytes },
     log: log as unknown as ReplicatedLog,
     clock: { nowMs: () => 1, monotonicMs: () => 1, sinceBootMs: () => 1 },
     sealer: {
@@ -162,6 +162,18 @@ test("estimate: commands with large changes are proposed alone, one at a time", 
   appended[1]?.(null, 2 as never);
   appended[2]?.(null, 3 as never);
   expect(appended.length).toBe(4);
+});
+
+test.for([
+  [192, 1],
+  [512, 2],
+])("estimate: with %i MiB, %i batches that change 2 MiB are in flight", ([mebibytes, count]) => {
+  const { appended, write, turn } = rigProposer(mebibytes << 20);
+  for (let n = 0; n < 2; n++) {
+    write(2 << 20, n);
+    turn();
+  }
+  expect(appended.length).toBe(count);
 });
 
 test("estimate: nothing is proposed while the store is behind", () => {

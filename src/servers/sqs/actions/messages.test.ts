@@ -389,3 +389,16 @@ test("queues: FLUSHALL leaves them, and they count neither as keys nor as hits",
     keyspaceMisses: 0,
   });
 });
+
+test.for([
+  { mebibytes: 192, bytes: 900_000, counts: [2, 2, 0] },
+  { mebibytes: 192, bytes: 100_000, counts: [4, 0, 0] },
+  { mebibytes: 512, bytes: 900_000, counts: [4, 0, 0] },
+])("messages: $mebibytes MiB return those of $bytes bytes as $counts", async (given) => {
+  await using queues = new TestQueues();
+  queues.memoryBytes = given.mebibytes << 20;
+  await queues.open();
+  await queues.create("q");
+  for (let n = 0; n < 4; n++) await queues.send("q", "x".repeat(given.bytes));
+  for (const count of given.counts) expect((await queues.receive("q")).length).toBe(count);
+});

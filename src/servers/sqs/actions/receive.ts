@@ -6,6 +6,7 @@
 
 import { StrongroomError } from "../../../base/errors.ts";
 import { makeRoom } from "../../../base/garbage.ts";
+import { isSmall, queueReplyBytesFor } from "../../../base/memory-budget.ts";
 import { visibilitySecondsMax } from "../../../state/commands/queues/change-visibility.ts";
 import { decodeMessage, type Message } from "../../../state/commands/queues/message.ts";
 import { isFifoName, Queue } from "../../../state/commands/queues/queue.ts";
@@ -40,6 +41,8 @@ type Given = Input<typeof members>;
 const extraRoundsMax = 100;
 /** The maximum number of requested names that each message is compared with. */
 const namesMax = 1000;
+/** The messages whose size a small node checks. Concurrent receives may take the first ones. */
+const aheadMax = 40;
 
 interface Asked {
   readonly name: string;
@@ -49,11 +52,24 @@ interface Asked {
   readonly attempt: string;
 }
 
+/**
+ * How many messages fit into one reply. SQS may always return fewer than were asked for, and a
+ * small node does so, because a reply needs several times the memory of its messages.
+ */
+async function fittingCount(call: Call, { name, countMax }: Asked): Promise<number> {
+  const { memoryBytes = Number.POSITIVE_INFINITY } = call.parts.host;
+  if (countMax === 1 || !isSmall(memoryBytes)) return countMax;
+  const next = await call.read(name, (_, queue) => queue.next(aheadMax));
+  const largest = Math.max(1, ...next.map(({ bytes }) => bytes));
+  return Math.max(1, Math.min(countMax, Math.floor(queueReplyBytesFor(memoryBytes) / largest)));
+}
+
 /** Performs one write. The receive must already be counted as in progress. */
 async function takeNow(call: Call, asked: Asked, known: Attributes | null): Promise<Message[]> {
   const { polling, counts } = call.parts;
   const { name, countMax, attempt } = asked;
   try {
+    const fitting = await fittingCount(call, asked);
     // Settings and permissions may have changed during a wait.
     const settings = known ?? (await call.read(name, ({ attributes }) => attributes));
     if (known === null) call.permit(name);
@@ -62,7 +78,7 @@ async function takeNow(call: Call, asked: Asked, known: Attributes | null): Prom
     const retentionMs = 1000 * Number(settings.MessageRetentionPeriod);
     const redrive = redriveOf(settings.RedrivePolicy);
     const args = receiveMessages.args(name, {
-      countMax,
+      countMax: fitting,
       visibilityMs,
       retentionMs,
       attempt,

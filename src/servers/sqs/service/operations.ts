@@ -5,6 +5,7 @@
  */
 
 import { parseError, StrongroomError } from "../../../base/errors.ts";
+import { queueReplyBytesFor } from "../../../base/memory-budget.ts";
 import { readInternal } from "../../../replica/api/call.ts";
 import type {
   Asker,
@@ -125,10 +126,12 @@ async function peek(call: Call, name: string, count: number): Promise<PeekedMess
     oldest: queue.oldest(Math.min(count || 10, peekedMax)),
     nowMs: queue.nowMs,
   }));
+  const { memoryBytes = Number.POSITIVE_INFINITY } = call.parts.host;
+  const bytesMax = Math.min(peekedBytesMax, queueReplyBytesFor(memoryBytes));
   let bytes = 0;
-  const shown = oldest.filter((message) => {
+  const shown = oldest.filter((message, n) => {
     bytes += message.bytes;
-    return bytes <= peekedBytesMax;
+    return n === 0 || bytes <= bytesMax;
   });
   const contents = await contentsOf(call, name, shown);
   return contents.flatMap((content, n) =>

@@ -54,6 +54,8 @@ export class TestQueues {
     nowMs: () => systemClock.nowMs() + this.aheadMs,
     sinceBootMs: () => systemClock.sinceBootMs() + this.aheadMs,
   };
+  /** The memory that the service sees. Set it before `open`. */
+  memoryBytes = Number.POSITIVE_INFINITY;
   disk = new MemoryDisk();
   test!: TestNode;
   service!: SqsService;
@@ -66,7 +68,8 @@ export class TestQueues {
   /** Uses a node that is open already. */
   serve(test: TestNode, cluster: SqsOptions["cluster"] = null, log?: Audit): this {
     this.test = test;
-    const host = { ...nodeHost((error) => this.bugs.push(error)), clock: this.clock };
+    const { clock, memoryBytes } = this;
+    const host = { ...nodeHost((error) => this.bugs.push(error)), clock, memoryBytes };
     const audit = log ?? { note: (event: AuditEvent) => void this.audited.push(event) };
     this.service = new SqsService({ engine: this.test.node.engine, host, audit, cluster });
     return this;

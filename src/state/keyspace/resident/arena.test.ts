@@ -163,3 +163,17 @@ test("arena: a piece is freed only after its last allocation has moved", () => {
   expect([arena.freeSparePiece(), arena.freeSparePiece()]).toEqual([true, false]);
   expect(second.length).toBe(0);
 });
+
+test("arena: an empty slab is released once, and none that is in use again", () => {
+  const arena = new Arena();
+  const fourSlabs = Array.from({ length: 16 }, () => arena.allocate(1 << 16));
+  const released = (): number[] => {
+    const slabs: number[] = [];
+    arena.releaseEmptySlabs(({ byteOffset }) => slabs.push(byteOffset >> 18));
+    return slabs;
+  };
+  expect(released()).toEqual([]);
+  for (const address of fourSlabs.slice(1, 12)) arena.free(address);
+  arena.allocate(100);
+  expect([released(), released()]).toEqual([[2], []]);
+});

@@ -39,3 +39,17 @@ test("compaction: a rewrite waits until the store has left its key", {
   compactor.wake();
   await until(() => compactor.rewriteProgress(1).segmentsLeft === 0);
 });
+
+test.for([
+  [128, 2],
+  [1 << 20, 1],
+])("compaction: with %i bytes for hints, two segments take %i", async ([hintBytes, count]) => {
+  const { disk, keys, store } = await sampleStore();
+  await store.close();
+  keys.keyId = 2;
+  const compactor = { automatic: false, bytesPerSecond: Number.POSITIVE_INFINITY, hintBytes };
+  const opened = openTestStore(disk, keys, { compactor });
+  onTestFinished(() => opened.close());
+  await opened.compactor.rewrite(1);
+  expect([...opened.closedSegments()].length).toBe(count);
+});

@@ -84,3 +84,12 @@ test("runs: only one unused run is kept", () => {
   expect(given).toEqual([other.buffer.length]);
   expect(runs.acquire(0)).toBe(one);
 });
+
+test.for([
+  [192, 2],
+  [512, 8],
+])("runs: with %i MiB, %i MiB of a run of 8 MiB are kept", ([mebibytes, kept]) => {
+  const runs = new RunPool(memory, 16 * MiB, mebibytes * MiB);
+  use(runs, 8 * MiB);
+  expect(use(runs, MiB).touched).toBe(kept * MiB);
+});
