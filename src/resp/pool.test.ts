@@ -6,7 +6,8 @@ const holder = { endRegion(): void {} };
 
 test("pool: an extra chunk is freed after its last region, but a kept one is reused", () => {
   const pool = new BufferPool(64 << 10);
-  const [kept, extra] = [pool.take(holder, 1), pool.take(holder, 1)];
+  const kept = pool.take(holder, 1);
+  const extra = pool.take(holder, 1);
   for (const chunk of [kept, extra]) pool.give(chunk);
   expect([kept.buffer.length, extra.buffer.length]).toEqual([64 << 10, 0]);
   expect(pool.take(holder, 1)).toBe(kept);

@@ -6,9 +6,9 @@
  * @module
  */
 
+import { readFileSync } from "node:fs";
 import { setFlagsFromString } from "node:v8";
 import { isCramped, isSmall } from "../../base/memory-budget.ts";
-import { NodeDisk } from "../disk/disk.ts";
 import { loadNative, type NativeHeap } from "../native/native.ts";
 import { anonymousBytes, memoryBytes } from "./memory.ts";
 
@@ -55,7 +55,7 @@ function keepYoungGenerationSmall(limitBytes: number): void {
 
 /** Starts trimming for the lifetime of this process. The allocator's part needs the addon. */
 export function keepHeapTrim(): void {
-  const limitBytes = memoryBytes(new NodeDisk());
+  const limitBytes = memoryBytes({ readFile: readFileSync });
   if (isSmall(limitBytes)) keepYoungGenerationSmall(limitBytes);
   const native = loadNative();
   if (native === null) return;
