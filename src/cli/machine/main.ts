@@ -5,9 +5,12 @@
  */
 import { isLoopback, isLoopbackEndpoint, parseBind } from "../../base/address.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { memoryProblem } from "../../base/memory-budget.ts";
+import { memberFilePath } from "../../cluster/machines/member-file.ts";
 import { decodeToken } from "../../cluster/machines/token.ts";
 import { hasOwnLog } from "../../node/directory-kind.ts";
 import { pathError } from "../../platform/disk/path-errors.ts";
+import { memoryBytes } from "../../platform/process/memory.ts";
 import { isRecovering } from "../../replica/api/machine-api.ts";
 import type { CliContext } from "../context.ts";
 import type { StopRequest } from "../serve/stop.ts";
@@ -25,6 +28,14 @@ interface MachineDeps {
   readonly context: CliContext;
   readonly stop: StopRequest;
   readonly parts: BackupCheckParts & { readonly onHangup?: (reload: () => void) => void };
+}
+
+/** An existing machine may have lived in its memory so far, and must not be locked out. */
+function requireMemory({ context: { disk }, request: { command }, etcdDir }: Host): void {
+  if (command !== "init" && command !== "join") return;
+  const shortage = memoryProblem(memoryBytes(disk), true);
+  if (shortage !== null && disk.status(memberFilePath(etcdDir)) === null)
+    throw new StrongroomError("MEMORY_TOO_SMALL", shortage);
 }
 
 async function prepare(host: Host, program: string, parts: BackupCheckParts): Promise<void> {
@@ -73,6 +84,7 @@ export async function superviseMachine(
   const host = new Host(context, request, etcdDir, own);
   void stop.requested.then(() => host.stop());
   try {
+    requireMemory(host);
     const program = findEtcd(host);
     await prepare(host, program, parts);
     requireStartable(host);

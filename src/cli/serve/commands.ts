@@ -64,16 +64,18 @@ export async function runNode<Node extends ServedNode>(
 ): Promise<number> {
   const { context, parts, stop, version, redisFlags } = on;
   parts.onStart?.();
+  const hasOwnEtcd = options.machineNode === true && process.connected;
   const run = async (
     settings: Settings,
     reread: (files: BlockingFiles) => Settings,
     { defaultKeyFile }: Options,
   ) => {
     const { serve } = await import("./serve.ts");
-    const request = { settings, reread, useDefaultKeyFile: defaultKeyFile === true, version };
+    const useDefaultKeyFile = defaultKeyFile === true;
+    const request = { settings, reread, useDefaultKeyFile, hasOwnEtcd, version };
     return serve(context, parts, request, stop, openLogger(settings["log-level"]));
   };
-  if (options.machineNode === true && process.connected) {
+  if (hasOwnEtcd) {
     const supervised = new (await import("../machine/supervised.ts")).Supervised(context, stop);
     parts.onSupervised?.(supervised);
     const reread = (files: BlockingFiles): Settings => supervised.settings(files);

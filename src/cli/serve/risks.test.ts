@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { thisBuild } from "../../base/feature-level.ts";
+import { memoryProblem } from "../../base/memory-budget.ts";
 import { systemVolumes } from "../../platform/volumes/volumes.ts";
 import type { KeyInfo } from "../../replica/api/key-api.ts";
 import { alarmOfRisk, mergeAlarms } from "../../servers/admin/doctor/alarms.ts";
@@ -73,6 +74,9 @@ test("risks: connections, keys and backups are reported, unless they are accepte
   const old = { createdMs: nowMs - 366 * dayMs };
   const cases: [Partial<Settings>, Partial<RiskFacts>, string][] = [
     [{}, { maySwapInPlaintext: true }, "swap serious"],
+    [{}, { shortage: memoryProblem(512 << 20, true) }, "little-memory serious"],
+    [{}, { shortage: memoryProblem(768 << 20, true) }, ""],
+    [{}, { shortage: memoryProblem(512 << 20) }, ""],
     [{ bind: ["-::*"] }, {}, "no-tls serious"],
     [{ bind: ["-::*"], "accept-risk": ["no-tls"] }, {}, ""],
     [{ ...network, "sqs-port": 9324 }, {}, "sqs-without-tls serious"],

@@ -1,7 +1,14 @@
 // Goal: a process near its limit gives memory back, but never spends most of its time on that.
 import { runInNewContext } from "node:vm";
-import { expect, test } from "vitest";
-import { collectGarbage, collectorAbove, collectorWithin } from "./collector.ts";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { installCollector } from "../../base/garbage.ts";
+import { residentBytesBesideEtcd } from "../../base/memory-budget.ts";
+import {
+  checkMemoryPeriodically,
+  collectGarbage,
+  collectorAbove,
+  collectorWithin,
+} from "./collector.ts";
 
 const mebibyte = 1 << 20;
 
@@ -63,6 +70,28 @@ test("collector: with little memory, it ignores the program's files, and takes s
     return collector?.(0, false);
   });
   expect(shrinks).toEqual([false, true, false, true]);
+});
+
+test("collector: periodic checks find growth that no request has announced", () => {
+  const { state, collector } = processOf(700);
+  vi.useFakeTimers();
+  installCollector(collector);
+  const end = checkMemoryPeriodically();
+  onTestFinished(() => {
+    end();
+    installCollector(null);
+    vi.useRealTimers();
+  });
+  vi.advanceTimersByTime(1000);
+  expect(state.shrinks).toBe(0);
+  state.mebibytes = 850;
+  vi.advanceTimersByTime(1000);
+  expect(state.shrinks).toBe(1);
+});
+
+test("collector: a node leaves room for its etcd and its supervisor", () => {
+  const sizes = [192, 768, 1024].map((memory) => residentBytesBesideEtcd(memory * mebibyte));
+  expect(sizes.map((bytes) => bytes / mebibyte)).toEqual([180, 480, 672]);
 });
 
 test("collector: an application's contexts get no function gc", () => {
