@@ -49,6 +49,7 @@ const labels: Readonly<Record<RiskName, readonly [fact: string, risk: string]>> 
   "no-drill": ["A restore was tested in the last 90 days", "no recent test of a restore"],
   "old-feature-level": ["All fixes of this version are enabled", "an old feature level"],
   "near-limit": ["No counter is near its limit", "a counter near its limit"],
+  "little-memory": ["The node has enough memory", "too little memory"],
   "unfinished-import": ["No import is unfinished", "an unfinished import"],
 };
 const needsBackup: readonly string[] = [
