@@ -20,7 +20,8 @@ test.for([
 });
 
 test("store threads: flushes and a compaction take turns on one", async () => {
-  const [disk, keys] = [new NodeDisk(), new TestKeys()];
+  const disk = new NodeDisk();
+  const keys = new TestKeys();
   const options = { directory: testDirectory(), segmentBytes: 64 << 10 };
   const store = openTestStore(disk, keys, { ...options, ...startExecutors(192 * mebibyte, null) });
   const textOf = (n: number): string => `${n} `.repeat(10_000);

@@ -33,7 +33,7 @@ export const toolErrors = {
   },
   MEMORY_TOO_SMALL: {
     retryable: false,
-    what: "the memory limit is too low for a new database or machine, so the kernel would kill the node",
+    what: "the memory limit is too low for a new database or machine, so the kernel would kill it",
     kept: "nothing was opened or written",
     todo: "raise the memory limit of the container (docs/operations/configuration.md#memory)",
   },

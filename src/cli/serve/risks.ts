@@ -312,7 +312,7 @@ function memoryRisks({ maySwapInPlaintext, shortage = null }: RiskFacts): Found 
       name: "little-memory",
       level: "serious",
       what: `${shortage}, so the kernel may kill it under load`,
-      todo: "raise the memory limit, and restart the node (docs/operations/configuration.md#memory)",
+      todo: "raise the memory limit, and restart (docs/operations/configuration.md#memory)",
     },
     maySwapInPlaintext && {
       name: "swap",

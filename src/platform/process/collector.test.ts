@@ -74,7 +74,7 @@ test("collector: with little memory, it ignores the program's files, and takes s
 
 test("collector: periodic checks find growth that no request has announced", () => {
   const { state, collector } = processOf(700);
-  vi.useFakeTimers();
+  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   installCollector(collector);
   const end = checkMemoryPeriodically();
   onTestFinished(() => {

@@ -65,7 +65,8 @@ test("memory: without limits or without the files, the machine's memory counts",
   expect(memoryBytes(kernel({}))).toBeGreaterThan(64 * mebibyte);
 });
 
-test.runIf(process.platform === "linux")("memory: the anonymous size omits the program", () => {
+test("memory: on Linux, the anonymous size omits the program's files", () => {
+  const filesBytesMin = process.platform === "linux" ? 1 << 20 : -(1 << 20);
   expect(anonymousBytes()).toBeGreaterThan(1 << 20);
-  expect(anonymousBytes()).toBeLessThan(residentBytes() - (1 << 20));
+  expect(anonymousBytes()).toBeLessThan(residentBytes() - filesBytesMin);
 });
