@@ -2,24 +2,16 @@
 // backup under load, and starts again in that memory after a crash.
 // Method: the node is shown the limit, which is not enforced, and its anonymous memory is sampled.
 import { randomBytes } from "node:crypto";
-import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { Server, temporaryFolder } from "../support/server.ts";
+import { shownMemory } from "./container.ts";
 
 const limitMebibytes = 192;
 const marginMebibytes = 24;
 
 function smallServer(): Server {
-  const preload = join(temporaryFolder(), "limit.mjs");
-  const lines = [
-    'import { syncBuiltinESMExports } from "node:module";',
-    'import os from "node:os";',
-    `os.totalmem = () => ${limitMebibytes << 20};`,
-    "syncBuiltinESMExports();",
-  ];
-  writeFileSync(preload, lines.join("\n"));
-  const environment = { NODE_OPTIONS: `--import=${preload}` };
+  const environment = shownMemory(limitMebibytes);
   const server = new Server({ environment, flags: ["--backup", temporaryFolder()] });
   onTestFinished(() => server.kill());
   return server;

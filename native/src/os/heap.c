@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <malloc.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 /* mallinfo2(3) needs glibc 2.33. Releases support older versions, so the symbol is weak. */
@@ -32,6 +33,11 @@ napi_value heap_trim(napi_env, napi_callback_info) {
   malloc_trim(0);
 #endif
   return nullptr;
+}
+
+/* hugePagesForbid(): see PR_SET_THP_DISABLE(2const). Returns 0 or a negated errno. */
+napi_value huge_pages_forbid(napi_env env, napi_callback_info) {
+  return int_value(env, prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0) == 0 ? 0 : -errno);
 }
 
 /*

@@ -65,7 +65,8 @@ export class ConnectionOutput implements OutputGuard {
 
   /** Sends the replies in the middle of a pipeline if they are long. @returns whether they were. */
   sendIfLong(): boolean {
-    if (this.writer.pending <= outputBytesHigh || this.unread.isOver) return false;
+    const highBytes = Math.min(outputBytesHigh, this.server.totalOutput.shareBytes);
+    if (this.writer.pending <= highBytes || this.unread.isOver) return false;
     this.send();
     return true;
   }
