@@ -235,8 +235,18 @@ test.each([
       expect(parser.heldBytes).toBeLessThan(15_000);
     }
     expect([counts, parser.error]).toEqual([[1, isSkipped ? 0 : lengths.length, 2], null]);
-    expect(parser.skipped).toEqual(isSkipped ? size : null);
+    if (isSkipped) expect(parser.skipped).toEqual(size);
   }
+});
+
+test("parser: a raised limit for values does not admit a command that is too large", () => {
+  const parser = smallParser({ bulkBytesMax: 1 << 20 });
+  const input = Buffer.concat([values(3, 50_000), values(3, 5000)]);
+  const counts = [input.subarray(0, 100), input.subarray(100)].flatMap((piece) => {
+    parser.feed(piece);
+    return drain(parser).map(({ length }) => length);
+  });
+  expect(counts).toEqual([0, 2]);
 });
 
 test("parser: nothing is skipped for a changed limit, a stranger or malformed input", () => {

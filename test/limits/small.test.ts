@@ -77,6 +77,22 @@ test("192 MiB: full search indexes fit beside a full cache", longRun, async () =
   }
 });
 
+test("192 MiB: a large value gets an error that names the memory, even in a transaction", async () => {
+  const node = await openContainer(192);
+  const large = ["SET", "k", bytes(3 * mebibyte)];
+  const replies = await node.send([
+    large,
+    ["MULTI"],
+    ["SET", "k", 1],
+    large,
+    ["EXEC"],
+    ["GET", "k"],
+  ]);
+  expect(replies).toMatch(
+    /^-ERR .COMMAND_TOO_LARGE.*2 MiB for a value.*216 MiB.*EXECABORT.* .-1 $/,
+  );
+});
+
 test("128 MiB: a new database is refused, whereas an existing one starts with a risk", async () => {
   const options = { environment: shownMemory(128) };
   const server = new Server(options);

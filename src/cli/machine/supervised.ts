@@ -6,6 +6,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
+import { valueBytesBesideEtcd } from "../../base/memory-budget.ts";
 import type { BlockingFiles } from "../../base/ports.ts";
 import { protocolVersion } from "../../base/protocol.ts";
 import { endpointsOf } from "../../cluster/machines/addresses.ts";
@@ -16,6 +17,7 @@ import { openKek } from "../../crypto/kek/open.ts";
 import { attachToNewLog } from "../../node/convert.ts";
 import { type NodeDeps, type StrongroomNode, withStoppedNode } from "../../node/open.ts";
 import { isSystemError } from "../../platform/disk/path-errors.ts";
+import { memoryBytes } from "../../platform/process/memory.ts";
 import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
 import { keyringGroup } from "../../replica/api/data-directory.ts";
@@ -100,8 +102,11 @@ export class Supervised {
   settings(files: BlockingFiles): Settings {
     const { options, redisFlags, defaults, file, hasWaited } = this.orders;
     const given = settingsOf({ ...this.context, files }, options, redisFlags, defaults);
+    const isExplicit = given.file.explicit.has("value-bytes-max");
+    const valueBytes = valueBytesBesideEtcd(memoryBytes(this.context.disk));
     return {
       ...given,
+      ...(!isExplicit && { "value-bytes-max": valueBytes }),
       etcd: this.endpoints,
       "etcd-ca": tlsPaths.ca,
       "etcd-cert": tlsPaths.own,

@@ -26,7 +26,7 @@ import { commandNamed } from "../../state/commands/table.ts";
 import { ResidentSubject } from "../../state/commands/testing/resident.ts";
 import { Budget, budgetMax, bytePrice } from "../../state/keyspace/budget.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
-import { widestLimits } from "../../state/keyspace/memory-limits.ts";
+import { MemoryLimits, widestLimits } from "../../state/keyspace/memory-limits.ts";
 import { switchMode } from "../../state/keyspace/testing/mode.ts";
 import { ScriptRuntime } from "../../state/lua/runtime.ts";
 import { discardReply } from "../../state/machine/discard.ts";
@@ -183,7 +183,7 @@ test("preload: with all records in memory, the sizes of large keys replace the d
     const queue = new WaitingQueue(keyspace);
     const limits = {
       workBudget: budgetMax,
-      memory: { ...widestLimits, requestChangeMax: bytesMax },
+      memory: Object.assign(new MemoryLimits(512 << 20), { requestChangeMax: bytesMax }),
     };
     const needed = new WritePreloader(
       keyspace,

@@ -12,7 +12,7 @@ import { runCommand } from "../../state/commands/dispatch.ts";
 import { commandNamed } from "../../state/commands/table.ts";
 import { ResidentSubject } from "../../state/commands/testing/resident.ts";
 import { budgetMax } from "../../state/keyspace/budget.ts";
-import { widestLimits } from "../../state/keyspace/memory-limits.ts";
+import { MemoryLimits } from "../../state/keyspace/memory-limits.ts";
 import { WaitingQueue } from "../../state/machine/waiting/queue.ts";
 import { WritePreloader } from "../prepare/preload.ts";
 import { openScripts } from "../scripts.ts";
@@ -74,7 +74,7 @@ class Large extends ResidentSubject {
     const queue = new WaitingQueue(keyspace);
     const limits = {
       workBudget: budgetMax,
-      memory: { ...widestLimits, requestChangeMax: bytesMax },
+      memory: Object.assign(new MemoryLimits(512 << 20), { requestChangeMax: bytesMax }),
     };
     const needed = new WritePreloader(
       keyspace,
