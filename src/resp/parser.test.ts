@@ -249,7 +249,7 @@ test("parser: a raised limit for values does not admit a command that is too lar
   expect(counts).toEqual([0, 2]);
 });
 
-test("parser: nothing is skipped for a changed limit, a stranger or malformed input", () => {
+test("parser: nothing is skipped for a changed limit, before AUTH, or for malformed input", () => {
   const errorOf = (parser: RespParser, ...pieces: Buffer[]) => {
     for (const piece of pieces) {
       parser.feed(piece);
@@ -261,8 +261,8 @@ test("parser: nothing is skipped for a changed limit, a stranger or malformed in
   const long = values(3000, 3000, 3000);
   const halves = [long.subarray(0, 10), long.subarray(10)];
   expect(errorOf(smallParser({ queryBytesMax: 5000 }), ...halves)).toMatch(/query buffer/);
-  const stranger = Object.assign(smallParser(), { authenticated: false });
-  expect(errorOf(stranger, values(20_000))).toMatch(/unauthenticated/);
+  const unknown = Object.assign(smallParser(), { authenticated: false });
+  expect(errorOf(unknown, values(20_000))).toMatch(/unauthenticated/);
   for (const text of [
     "*1\r\n$536870913\r\n",
     "*9\r\n$1\r\na\r\n+a\r\n",

@@ -77,7 +77,7 @@ test("192 MiB: full search indexes fit beside a full cache", longRun, async () =
   }
 });
 
-test("192 MiB: a large value gets an error that names the memory, even in a transaction", async () => {
+test("192 MiB: the error for a large value names the memory that it needs", async () => {
   const node = await openContainer(192);
   const large = ["SET", "k", bytes(3 * mebibyte)];
   const replies = await node.send([

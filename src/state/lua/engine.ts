@@ -8,7 +8,6 @@ import { assert } from "../../base/assert.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { makeRoom, noteGarbage } from "../../base/garbage.ts";
 import type { Reply } from "../../resp/reply.ts";
-import { type MemoryLimits, mebibytes } from "../keyspace/memory-limits.ts";
 import { globalsIndex, registryIndex } from "./api.ts";
 import { collectedBytesMax } from "./byte-collector.ts";
 import { JsonOptions } from "./cjson/options.ts";
@@ -68,7 +67,13 @@ export interface ScriptCall {
 /** The limits of a run, other than its fuel. */
 interface ScriptBudget {
   /** In bytes. */
-  readonly memory: Pick<MemoryLimits, "scriptHeapMax" | "scriptReplyMax"> & Partial<MemoryLimits>;
+  readonly memory: {
+    readonly scriptHeapMax: number;
+    readonly scriptReplyMax: number;
+    /** Below 1 on a small node. */
+    readonly scale?: number;
+    explainScript?(): string;
+  };
   /** Null for a script that runs as part of a log entry. */
   readonly deadline: { hasPassed(): boolean } | null;
 }
@@ -96,12 +101,6 @@ export class ScriptError extends Error {
   override readonly name = "ScriptError";
   /** The fuel that the attempt has used. */
   fuel = 0;
-}
-
-function limitsText(memory: ScriptBudget["memory"]): string {
-  const [heap, reply] = [memory.scriptHeapMax, memory.scriptReplyMax].map(mebibytes);
-  const limit = `${heap}, or ${reply} for a reply`;
-  return memory.explain?.(memory.scriptHeapMax, 1, limit) ?? `the limit is ${limit}`;
 }
 
 const stopText = (reason: StopReason, detail?: string): string => {
@@ -290,7 +289,7 @@ export class LuaEngine {
       const reason = stopReason(error, null);
       this.hasCrashed = reason === "crash";
       const isLimited = reason === "memory" && heapBytesMax < Infinity;
-      const detail = isLimited ? `the limit for loading is ${mebibytes(heapBytesMax)}` : undefined;
+      const detail = isLimited ? `the limit for loading is ${heapBytesMax >> 20} MiB` : undefined;
       const failure = reason === null ? error : new ScriptError(stopText(reason, detail));
       if (failure instanceof ScriptError)
         failure.fuel = this.usedOf(this.loadingFuel) + this.fixedFuel(this.base);
@@ -331,7 +330,7 @@ export class LuaEngine {
       this.hasCrashed = reason === "crash";
       state.tape.clear();
       const memory = reason === "memory" ? call.budget?.memory : undefined;
-      state.tape.error(`ERR ${stopText(reason, memory && limitsText(memory))}`);
+      state.tape.error(`ERR ${stopText(reason, memory?.explainScript?.())}`);
     } finally {
       this.isRunning = false;
       state.host = null;
