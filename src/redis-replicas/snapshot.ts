@@ -5,10 +5,12 @@
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
+import { makeRoom } from "../base/garbage.ts";
+import { isSmall, usableBytesIn } from "../base/memory-budget.ts";
 import { abortable } from "../base/timeout.ts";
 import { removeFolder } from "../cluster/repair/snapshot/send.ts";
 import { activeKey, bornEncrypted } from "../control/document.ts";
-import { memoryBytes } from "../platform/process/memory.ts";
+import { anonymousBytes, memoryBytes } from "../platform/process/memory.ts";
 import { folders } from "../replica/api/data-directory.ts";
 import type { Replica } from "../replica/replica.ts";
 import { interrupted } from "./errors.ts";
@@ -39,7 +41,13 @@ export class Snapshot {
   private requireMemory(): void {
     const { node, store } = this.replica;
     const neededBytes = store.indexSlots * indexingBytesPerRecord;
-    if (process.memoryUsage.rss() + neededBytes <= memoryBytes(node.disk)) return;
+    const bytes = memoryBytes(node.disk);
+    makeRoom(neededBytes);
+    // The program's files are a quarter of a small container, and the kernel can drop most of them.
+    const freeBytes = isSmall(bytes)
+      ? usableBytesIn(bytes) - anonymousBytes()
+      : bytes - process.memoryUsage.rss();
+    if (neededBytes <= freeBytes) return;
     const detail = `it needs ${Math.ceil(neededBytes / 2 ** 20)} MiB`;
     throw new StrongroomError("REDIS_REPLICA_NO_MEMORY", detail);
   }

@@ -98,13 +98,13 @@ export class Container {
   private anonymousMib = 0;
   private sampler: NodeJS.Timeout | undefined;
 
-  constructor(mib: number) {
+  constructor(mib: number, more: readonly string[]) {
     this.mib = mib;
     this.limits = limitsIn(mib);
     const environment = shownMemory(mib);
     environment.NODE_OPTIONS += ` --max-old-space-size=${Math.max(mib / 2, 256)}`;
     // Without a time limit, a read gets as far on a busy machine as on a fast one.
-    const flags = ["--busy-reply-threshold", "0", "--aclfile", this.aclFile];
+    const flags = ["--busy-reply-threshold", "0", "--aclfile", this.aclFile, ...more];
     this.server = new Server({ environment, flags });
     writeFileSync(this.aclFile, "", { mode: 0o600 });
   }

@@ -93,6 +93,19 @@ test("192 MiB: the error for a large value names the memory that it needs", asyn
   );
 });
 
+test("192 MiB: a Redis replica that reads nothing is disconnected in time", longRun, async () => {
+  const node = await openContainer(192, ["--redis-replicas", "redis-7.4"]);
+  await node.send([["CONFIG", "SET", "repl-backlog-size", "256mb"]]);
+  node.connect().write([["PSYNC", "?", -1]]);
+  const isAttached = async (): Promise<boolean> =>
+    (await node.send([["INFO", "replication"]])).includes("redis_replica0");
+  await expect.poll(isAttached, { timeout: 60_000 }).toBe(true);
+  for (let round = 0; round < 10; round++)
+    await node.send(times(100, (n) => ["SET", `k${n}`, bytes(100_000)]));
+  await node.check("a stalled replica");
+  await expect.poll(isAttached, { timeout: 60_000 }).toBe(false);
+});
+
 test("128 MiB: a new database is refused, whereas an existing one starts with a risk", async () => {
   const options = { environment: shownMemory(128) };
   const server = new Server(options);

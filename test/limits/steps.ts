@@ -7,8 +7,8 @@ import { Container } from "./container.ts";
 import type { Loads } from "./loads.ts";
 import { fixtures, type Request } from "./requests.ts";
 
-export async function openContainer(mib: number): Promise<Container> {
-  const node = new Container(mib);
+export async function openContainer(mib: number, flags: string[] = []): Promise<Container> {
+  const node = new Container(mib, flags);
   onTestFinished(() => node.kill());
   await node.restart();
   await node.send(fixtures);

@@ -219,6 +219,12 @@ export const nodeErrors = {
     kept: "the earlier commands were executed, but this one was not",
     todo: "send this command again on its own or in a smaller transaction",
   },
+  SCRIPT_CHANGES_TOO_MUCH: {
+    retryable: false,
+    what: "the script has changed too much data, alone or with the commands just ahead of it",
+    kept: "the changes it has made so far remain, as with any other script error",
+    todo: "process the data in smaller batches",
+  },
   COMMAND_CHANGES_TOO_MUCH: {
     retryable: false,
     what: "the command or transaction would change too much data at once",

@@ -11,7 +11,7 @@ import type { Args } from "../../state/commands/args.ts";
 import type { CommandContext, CommandSpec, KeyPreload } from "../../state/commands/command.ts";
 import { stringBytesMax } from "../../state/commands/limits.ts";
 import type { Database } from "../../state/keyspace/api.ts";
-import { type Budget, OverBudget, price } from "../../state/keyspace/budget.ts";
+import { type Budget, OverBudget, price, smallNodeAdvice } from "../../state/keyspace/budget.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import type { DryRunKeyspace } from "../../state/keyspace/dry-run/database.ts";
 import type { Pending } from "../../state/keyspace/dry-run/renamed.ts";
@@ -138,8 +138,9 @@ export class KeyLoader implements KeyPreload {
     const bytesMax = memory.requestChangeMax;
     // Above the limit that applies to all nodes, the command itself returns Redis's error.
     if (length <= bytesMax || length > stringBytesMax) return;
-    const detail = memory.explain(bytesMax, length - bytesMax) ?? `at most ${bytesMax} bytes`;
-    throw new StrongroomError("STRING_TOO_LONG", detail);
+    const detail = memory.explain(bytesMax, length - bytesMax);
+    const advice = detail === undefined ? {} : { todo: smallNodeAdvice.STRING_TOO_LONG as string };
+    throw new StrongroomError("STRING_TOO_LONG", detail ?? `at most ${bytesMax} bytes`, advice);
   }
 
   /** Loads the records that other commands will need as a result of the write. */

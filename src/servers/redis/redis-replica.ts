@@ -6,9 +6,11 @@
  * and after every change to the user, and the audit log records the start and the end.
  * @module
  */
+
 import { placeOf } from "../../audit/event.ts";
 import { isLoopbackEndpoint } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { replicaBytesFor } from "../../base/memory-budget.ts";
 import type {
   RedisHandshake,
   RedisReplicaLimits,
@@ -37,12 +39,14 @@ const forbidden = (detail: string): StrongroomError =>
   new StrongroomError("REDIS_REPLICA_FORBIDDEN", detail);
 
 /** Reads the parameters from the server, so that they outlive the connection. */
-function limitsOf({ settings, outputLimits, engine }: ServerContext): RedisReplicaLimits {
+function limitsOf(server: ServerContext, bytesMax: number): RedisReplicaLimits {
+  const { settings, outputLimits, engine } = server;
   const numberOf = (name: string): number => Number(settings.get(name));
   const { hardBytes, softBytes, softSeconds } = outputLimits.ofReplicas;
-  const backlogBytes = numberOf("repl-backlog-size");
+  const backlogBytes = Math.min(numberOf("repl-backlog-size"), bytesMax);
   // As in Redis, a limit below the size of the backlog would save no memory.
-  const atLeastBacklog = (bytes: number): number => Math.max(bytes, backlogBytes);
+  const atLeastBacklog = (bytes: number): number =>
+    Math.min(Math.max(bytes, backlogBytes), bytesMax);
   return {
     backlogBytes,
     backlogTtlMs: numberOf("repl-backlog-ttl") * 1000,
@@ -59,6 +63,7 @@ export class RedisReplicaConnection implements RedisReplicaSink {
   private readonly client: ClientConnection;
   private readonly command: TableEntry;
   private readonly outcome = Promise.withResolvers<Resync>();
+  private readonly bytesMax: number;
   private link: RedisReplicaLink | null = null;
   private hasStarted = false;
   private sentBytes = 0;
@@ -67,6 +72,7 @@ export class RedisReplicaConnection implements RedisReplicaSink {
   constructor(server: ServerContext, client: ClientConnection, command: "sync" | "psync") {
     this.server = server;
     this.client = client;
+    this.bytesMax = replicaBytesFor(server.host.processStats().totalMemoryBytes);
     this.command = server.table.byName(command) as TableEntry;
   }
 
@@ -130,7 +136,7 @@ export class RedisReplicaConnection implements RedisReplicaSink {
   }
 
   limits(): RedisReplicaLimits {
-    return limitsOf(this.server);
+    return limitsOf(this.server, this.bytesMax);
   }
 
   started(resync: Resync): void {

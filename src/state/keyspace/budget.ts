@@ -177,7 +177,7 @@ export function sortingUnits(count: number, bytes: number): number {
 
 type Limit =
   | ("REQUEST_TOO_LONG" | "ENTRY_TOO_LONG")
-  | ("COMMAND_CHANGES_TOO_MUCH" | "ENTRY_CHANGES_TOO_MUCH")
+  | ("COMMAND_CHANGES_TOO_MUCH" | "ENTRY_CHANGES_TOO_MUCH" | "SCRIPT_CHANGES_TOO_MUCH")
   | ("REQUEST_TOO_LARGE" | "STRING_TOO_LONG" | "READ_TIMED_OUT");
 
 /** Work between two deadline checks: about a quarter of a millisecond. */
@@ -193,6 +193,12 @@ export interface Deadline {
   hasPassed(): boolean;
 }
 
+/** With little memory, a larger `--value-bytes-max` would let the kernel kill the node. */
+export const smallNodeAdvice: Partial<Record<Limit, string>> = {
+  REQUEST_TOO_LARGE: "work on less data at once, as with SCAN instead of KEYS, or add memory",
+  STRING_TOO_LONG: "split the string across several keys, or give the node more memory",
+};
+
 const explanations = new Map<Limit, string>();
 
 /** Thrown when a request reaches a limit. The command that throws it has not changed anything. */
@@ -202,7 +208,9 @@ export class OverBudget extends CommandError {
   readonly explanation: string;
 
   constructor(limit: Limit, detail?: string) {
-    const explain = (): string => new StrongroomError(limit, detail).explain();
+    const todo = detail === undefined ? undefined : smallNodeAdvice[limit];
+    const explain = (): string =>
+      new StrongroomError(limit, detail, todo ? { todo } : {}).explain();
     const explanation = detail ? explain() : explanations.getOrInsertComputed(limit, explain);
     super(`ERR ${explanation}`);
     this.limit = limit;
@@ -259,6 +267,7 @@ export class Budget {
   private changedMax = Number.POSITIVE_INFINITY;
   private tooLong: Limit = "REQUEST_TOO_LONG";
   private readonly tooLarge: Limit;
+  private isInScript = false;
 
   /**
    * @param tooLarge - The error for a change that would have fit if not for the earlier changes.
@@ -291,13 +300,15 @@ export class Budget {
     this.changedMax = bytesMax;
   }
 
-  /** Runs part of the request, allowing it to change at most `bytes` additional bytes. */
+  /** Runs a script, allowing it to change at most `bytes` additional bytes. */
   changingAtMost<Result>(bytes: number, run: () => Result): Result {
     const { changedMax } = this;
     this.changedMax = Math.min(changedMax, this.changed + bytes);
+    this.isInScript = true;
     try {
       return run();
     } finally {
+      this.isInScript = false;
       this.changedMax = changedMax;
     }
   }
@@ -419,7 +430,8 @@ export class Budget {
 
   private stopChanges(limit: Limit, bytes: number): never {
     const { memory, changed, changedMax } = this;
-    this.stop(limit, memory.explain(memory.requestChangeMax, changed + bytes - changedMax));
+    const code = this.isInScript && memory.isScaled ? "SCRIPT_CHANGES_TOO_MUCH" : limit;
+    this.stop(code, memory.explain(memory.requestChangeMax, changed + bytes - changedMax));
   }
 
   private stop(limit: Limit, detail?: string): never {

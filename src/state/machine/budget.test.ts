@@ -211,7 +211,7 @@ test.each([5000, 100_000])("budget: a script may store %i bytes in a key many ti
     `local v = ('x'):rep(${bytes}) for n = 1, 50 do redis.call('set', ${key}, v) end return 1`;
   expect(own.replies(1, evaluate(source("'k'")))).toEqual(["1"]);
   expect(own.resident.dirtyBytes).toBeLessThan(2 * bytes);
-  expect(own.replies(2, evaluate(source("n")))[0]).toContain("ENTRY_CHANGES_TOO_MUCH");
+  expect(own.replies(2, evaluate(source("n")))[0]).toContain("SCRIPT_CHANGES_TOO_MUCH");
 });
 
 test("budget: after an endless script, simple commands work, and EXEC is refused", () => {

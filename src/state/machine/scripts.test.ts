@@ -65,7 +65,7 @@ test("scripts: the limit of an entry's changes applies to each command of a scri
   const rig = new Rig();
   rig.machine.budget.changeMax = 1000;
   const source = "for n = 1, 5 do redis.call('append', KEYS[1], string.rep('x', 600)) end";
-  expect(rig.replies(1, evaluate(source, "k"))[0]).toContain("ENTRY_CHANGES_TOO_MUCH");
+  expect(rig.replies(1, evaluate(source, "k"))[0]).toContain("SCRIPT_CHANGES_TOO_MUCH");
   expect(rig.replies(2, command(0, "append", "k", ""))).toEqual(["2400"]);
 });
 

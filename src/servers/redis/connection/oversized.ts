@@ -31,9 +31,11 @@ export function oversizedText({ limits, host }: Server, size: CommandSize): stri
   if (size.valueBytes > bulkBytesMax) limit = `${mebibytes(bulkBytesMax)} for a value`;
   const bytes = Math.max(size.bytes, size.count * argumentBytes);
   const baseBytes = Math.max(size.valueBytes, bytes / valuesMax);
+  const { totalMemoryBytes } = host.processStats();
+  const hasOwnEtcd = most.valueBytes < valueBytesFor(totalMemoryBytes);
   const detail =
-    baseBytes > valueBytesFor(host.processStats().totalMemoryBytes)
-      ? shortfall(limit, baseBytes)
+    baseBytes > most.valueBytes
+      ? shortfall(limit, baseBytes, hasOwnEtcd)
       : `the limit is ${limit}, and follows from --value-bytes-max`;
   return `ERR ${new StrongroomError("COMMAND_TOO_LARGE", detail).explain()}`;
 }
