@@ -65,7 +65,7 @@ test("collector: without a node's settings, it runs only near the limit of a con
 
 test("collector: with little memory, it ignores the program's files, and takes small steps", () => {
   const { state, collector } = containerOf(192, 0);
-  const shrinks = [150, 155, 159, 162].map((mebibytes) => {
+  const shrinks = [140, 145, 149, 152].map((mebibytes) => {
     state.mebibytes = mebibytes;
     return collector?.(0, false);
   });

@@ -61,7 +61,7 @@ class Kernel {
 
   /** A reply in the shared memory, or in a chunk of its own. */
   chunk(text: string, own: boolean): Chunk {
-    if (own) return new Chunk(Buffer.from(text), -1);
+    if (own) return new Chunk(Buffer.alloc(text.length, text), -1);
     const chunk = this.pool.take({ endRegion: () => {} }, text.length);
     chunk.buffer.write(text, "latin1");
     return chunk;
