@@ -158,6 +158,14 @@ export class Container {
     await this.indexed();
   }
 
+  /** The number of clients that were disconnected because of their unread replies. */
+  async droppedReaders(): Promise<number> {
+    const client = await this.server.client();
+    const info = String(await client.call("INFO", "stats"));
+    client.close();
+    return Number(/client_output_buffer_limit_disconnections:(\d+)/.exec(info)?.[1]);
+  }
+
   async indexed(): Promise<void> {
     const client = await this.server.client();
     for (const name of (await client.call("FT._LIST")) as string[]) {

@@ -114,7 +114,10 @@ export const clientLoads: Loads = {
       "MGET",
       ...times(Math.min(16, node.limits.temporaryMax / mebibyte / 2), () => "mebibyte"),
     ];
-    await fill(/REPLY_TOO_LARGE/, async () => {
+    const before = await node.droppedReaders();
+    // At the limit, the largest reply gives way, which may be the new one or an older one.
+    await fill(/REPLY_TOO_LARGE|dropped/, async () => {
+      if ((await node.droppedReaders()) > before) return "dropped";
       const client = node.connect();
       client.write([read]);
       await once(client.socket, "readable");
