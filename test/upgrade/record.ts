@@ -57,11 +57,11 @@ async function useOrdinaryCases(test: TestNode, c: Choices, pass: (ms: number) =
   for (const words of definitions) await client.call(...words);
 }
 
-async function record(file: string, use: typeof useOrdinaryCases, spanMs: number, options = {}) {
+async function record(file: string, use: typeof useOrdinaryCases, spanMs: number) {
   const disk = new MemoryDisk();
   const clock = new RecordingClock();
   clock.earlierMs = spanMs;
-  const test = await openTestNode(disk, { ...withoutFlushes, ...options }, clock);
+  const test = await openTestNode(disk, withoutFlushes, clock);
   await use(test, choices, (ms) => {
     clock.earlierMs -= ms;
   });
@@ -92,6 +92,5 @@ async function requireFeatures({ files, costs, replies }: StoredLog): Promise<vo
 }
 
 await record(ordinaryFile, useOrdinaryCases, queuesMs);
-// A small budget stops the endless scripts quickly.
-const special = await record(specialFile, useSpecialCases, specialMs, { workBudget: 10_000_000 });
+const special = await record(specialFile, useSpecialCases, specialMs);
 await requireFeatures(special);

@@ -20,6 +20,8 @@ export const specialMs = 1000;
 /** @param pass - Puts the node's clock forward. */
 export async function useSpecialCases(test: TestNode, c: Choices, pass: (ms: number) => void) {
   await using client = await connect(test);
+  // A small budget stops the endless scripts quickly.
+  await client.call("CONFIG", "SET", "work-budget", 10_000_000);
   await useScripts(client, c);
   await useTransactions(test, c);
   await blockClients(test);
