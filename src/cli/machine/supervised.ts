@@ -106,7 +106,7 @@ export class Supervised {
     const valueBytes = valueBytesBesideEtcd(memoryBytes(this.context.disk));
     return {
       ...given,
-      ...(!isExplicit && { "value-bytes-max": valueBytes }),
+      "value-bytes-max": isExplicit ? given["value-bytes-max"] : valueBytes,
       etcd: this.endpoints,
       "etcd-ca": tlsPaths.ca,
       "etcd-cert": tlsPaths.own,

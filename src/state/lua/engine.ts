@@ -181,7 +181,7 @@ export class LuaEngine {
   private get isSpent(): boolean {
     const { heapBytes, lua } = this;
     if (this.hasCrashed || heapBytes > heapKeptBytesMax) return true;
-    // Only the limit of a small node is low enough for this.
+    // A small node cannot also keep the string buffers of the libraries.
     return heapBytes + lua.bufferBytes > lua.collectedBytesMax + heapKeptBytesMax / 4;
   }
 
