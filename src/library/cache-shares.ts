@@ -5,7 +5,7 @@
  */
 import { assert } from "../base/assert.ts";
 import { cacheShareFor } from "../base/memory-budget.ts";
-import type { EngineSettings } from "../replica/api/engine-api.ts";
+import type { EngineSettings } from "../replica/api/settings-api.ts";
 
 const name = "cache-bytes";
 

@@ -4,7 +4,7 @@
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { until } from "../platform/testing/wait.ts";
-import type { Client, QueuedCommand } from "../replica/api/engine-api.ts";
+import type { Client, QueuedCommand } from "../replica/api/client-api.ts";
 import { RespWriter } from "../resp/writer.ts";
 import { Args } from "../state/commands/args.ts";
 import type { CommandSpec } from "../state/commands/command.ts";

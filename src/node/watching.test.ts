@@ -3,7 +3,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import type { Clock } from "../base/ports.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { until } from "../platform/testing/wait.ts";
-import type { WatchToken } from "../replica/api/engine-api.ts";
+import type { WatchToken } from "../replica/api/watch-api.ts";
 import { Maintenance } from "../replica/maintenance.ts";
 import { RespWriter } from "../resp/writer.ts";
 import { Args } from "../state/commands/args.ts";

@@ -9,7 +9,7 @@ import { databasesOf } from "../node/testing/page-audit.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { RespWriter } from "../resp/writer.ts";
 import { command, Rig } from "../state/machine/testing/rig.ts";
-import type { Client } from "./api/engine-api.ts";
+import type { Client } from "./api/client-api.ts";
 import type { GroupEngine } from "./engine.ts";
 
 test("engine: without the lead, reads wait for one barrier of the log", async () => {

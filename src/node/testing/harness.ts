@@ -8,7 +8,7 @@ import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { requireTimeTag } from "../../platform/testing/time-tag.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
 import { submit } from "../../replica/api/call.ts";
-import type { Client, QueuedCommand } from "../../replica/api/engine-api.ts";
+import type { Client, QueuedCommand } from "../../replica/api/client-api.ts";
 import { RespWriter } from "../../resp/writer.ts";
 import { Args } from "../../state/commands/args.ts";
 import { isWrite } from "../../state/commands/command.ts";

@@ -14,8 +14,10 @@ import { look } from "../../state/commands/look.ts";
 import type { Database, Keyspace } from "../../state/keyspace/api.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import { discardReply } from "../../state/machine/discard.ts";
+import type { Client, QueuedCommand } from "./client-api.ts";
 import { DiskWait } from "./disk-wait.ts";
-import type { Client, CommandEngine, QueuedCommand, WatchToken } from "./engine-api.ts";
+import type { CommandEngine } from "./engine-api.ts";
+import type { WatchToken } from "./watch-api.ts";
 
 export interface CallOptions {
   /** See `Client.userName`. */

@@ -9,7 +9,7 @@ import { until } from "../../platform/testing/wait.ts";
 import { RespWriter } from "../../resp/writer.ts";
 import { Args } from "../../state/commands/args.ts";
 import { commandNamed } from "../../state/commands/table.ts";
-import type { Client } from "../api/engine-api.ts";
+import type { Client } from "../api/client-api.ts";
 
 async function timedNode() {
   const test = await openTestNode(new MemoryDisk());

@@ -10,7 +10,7 @@ import { type CommandSpec, isWrite } from "../../state/commands/command.ts";
 import { outOfMemory, transactionRefused } from "../../state/commands/errors.ts";
 import { OverBudget } from "../../state/keyspace/budget.ts";
 import { CommandError, levelTooLow } from "../../state/keyspace/errors.ts";
-import type { Client, QueuedCommand } from "../api/engine-api.ts";
+import type { Client, QueuedCommand } from "../api/client-api.ts";
 import { refusalText } from "../api/refusal-text.ts";
 import type { StateView } from "../api/replica-state.ts";
 import type { DiskSpace } from "../flush/disk-space.ts";

@@ -17,7 +17,7 @@ import { widestLimits } from "../../state/keyspace/memory-limits.ts";
 import { chunkBytes } from "../../state/keyspace/pages/chunks.ts";
 import { Rig } from "../../state/machine/testing/rig.ts";
 import type { AppendDone, ReplicatedLog } from "../../storage/log/log.ts";
-import type { Client } from "../api/engine-api.ts";
+import type { Client } from "../api/client-api.ts";
 import { CommandProbe } from "../counters/latency-probe.ts";
 import { Flusher } from "../flush/flusher.ts";
 import { ChangeEstimate, estimateChange } from "./change-estimate.ts";

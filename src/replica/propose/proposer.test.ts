@@ -6,7 +6,7 @@ import { Args } from "../../state/commands/args.ts";
 import { set } from "../../state/commands/strings/set.ts";
 import { widestLimits } from "../../state/keyspace/memory-limits.ts";
 import type { AppendDone, ReplicatedLog } from "../../storage/log/log.ts";
-import type { Client } from "../api/engine-api.ts";
+import type { Client } from "../api/client-api.ts";
 import { CommandProbe } from "../counters/latency-probe.ts";
 import { Proposer } from "./proposer.ts";
 

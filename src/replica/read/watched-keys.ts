@@ -22,7 +22,7 @@ import type {
   WatchScope,
   WatchState,
   WatchToken,
-} from "../api/engine-api.ts";
+} from "../api/watch-api.ts";
 import { readError } from "../prepare/admission.ts";
 
 /** Limits the watches that the FLUSHDB and SWAPDB commands of one log entry may examine. */

@@ -15,7 +15,8 @@ import { until } from "../../platform/testing/wait.ts";
 import { RespWriter } from "../../resp/writer.ts";
 import { Args } from "../../state/commands/args.ts";
 import { commandNamed } from "../../state/commands/table.ts";
-import type { QueuedCommand, WatchToken } from "../api/engine-api.ts";
+import type { QueuedCommand } from "../api/client-api.ts";
+import type { WatchToken } from "../api/watch-api.ts";
 
 interface Recorded {
   readonly reply: string;

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { RespWriter } from "../../resp/writer.ts";
 import { set } from "../../state/commands/strings/set.ts";
-import type { Client } from "../api/engine-api.ts";
+import type { Client } from "../api/client-api.ts";
 import { CommandProbe } from "../counters/latency-probe.ts";
 import { PendingBatch } from "../propose/pending-batch.ts";
 import { BatchReplies } from "./batch-replies.ts";

@@ -9,7 +9,7 @@ import type { CommandSpec } from "../../state/commands/command.ts";
 import { blpop } from "../../state/commands/lists/blpop.ts";
 import { commands } from "../../state/commands/table.ts";
 import type { Waiter } from "../../state/machine/waiting/waiter.ts";
-import type { Client } from "../api/engine-api.ts";
+import type { Client } from "../api/client-api.ts";
 import { BlockedClients } from "./blocked-clients.ts";
 
 beforeEach(() => void vi.useFakeTimers());

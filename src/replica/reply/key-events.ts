@@ -13,7 +13,8 @@ import type { Databases } from "../../state/keyspace/databases.ts";
 import type { KeyEventListener } from "../../state/keyspace/implied-events.ts";
 import { internalKeyspace } from "../../state/keyspace/internal-database.ts";
 import type { ChangeObserver } from "../../state/keyspace/resident/ports.ts";
-import type { Client, ScriptMessage } from "../api/engine-api.ts";
+import type { Client } from "../api/client-api.ts";
+import type { ScriptMessage } from "../api/engine-api.ts";
 import type { Observers } from "../api/observers.ts";
 
 interface KeyEvent {

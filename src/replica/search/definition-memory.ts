@@ -18,7 +18,7 @@ import {
   compiledBytesMax,
   requireCompilable,
 } from "../../state/search/schema/compiled-memory.ts";
-import type { QueuedCommand } from "../api/engine-api.ts";
+import type { QueuedCommand } from "../api/client-api.ts";
 
 /** Definitions are on the JavaScript heap, so they get only a part of `--search-bytes-max`. */
 const catalogShare = 1 / 4;

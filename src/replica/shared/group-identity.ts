@@ -10,7 +10,7 @@ import { hasFeature } from "../../base/feature-level.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import { readGroupList } from "../../state/keyspace/slots/group-list.ts";
 import { identityRow, SlotState } from "../../state/keyspace/slots/state.ts";
-import type { Identity, SlotOwnership } from "../api/engine-api.ts";
+import type { Identity, SlotOwnership } from "../api/settings-api.ts";
 
 export interface IdentityDeps {
   /** `--cluster-enabled`, which applies only to a new cluster. */

@@ -12,7 +12,7 @@ import { slotRows } from "../../state/commands/server/slot-rows.ts";
 import { givenUpRow, SlotState, setupRow } from "../../state/keyspace/slots/state.ts";
 import { giveUpSlots } from "../../state/keyspace/slots/steps.ts";
 import type { RowChange, StoredRows } from "../../state/keyspace/stored-rows.ts";
-import type { SlotOwnership } from "../api/engine-api.ts";
+import type { SlotOwnership } from "../api/settings-api.ts";
 import { writeRows } from "../propose/own-write.ts";
 import type { Proposer } from "../propose/proposer.ts";
 

@@ -4,7 +4,7 @@
  * See docs/decisions/0130-replica-state.md.
  * @module
  */
-import type { KnownState } from "../api/engine-api.ts";
+import type { KnownState } from "../api/settings-api.ts";
 
 /** Copies the values, so that the closed replica and its cache can be freed. */
 export function copyKnown(known: KnownState, settingNames: readonly string[]): KnownState {

@@ -4,8 +4,8 @@
  * @module
  */
 import { workKind } from "../../replica/api/activity.ts";
+import type { Engine } from "../../replica/api/engine-api.ts";
 import type { ClientConnection } from "./context.ts";
-import type { Engine } from "./engine-api.ts";
 
 /** The commands that are blocked if a delivery crashes the node repeatedly. */
 const commands = {

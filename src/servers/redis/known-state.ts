@@ -4,8 +4,9 @@
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
+import type { Engine } from "../../replica/api/engine-api.ts";
+import type { KnownState } from "../../replica/api/settings-api.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
-import type { Engine, KnownState } from "./engine-api.ts";
 
 const loading = (): CommandError =>
   new CommandError(`LOADING ${new StrongroomError("CLUSTER_NOT_JOINED").explain()}`);

@@ -4,7 +4,7 @@
  * command. This class only reads bytes. A GET that it overlooks or misreads runs as usual.
  * @module
  */
-import { type Engine, pipelinePrefetchMax } from "./engine-api.ts";
+import { type Engine, pipelinePrefetchMax } from "../../replica/api/engine-api.ts";
 
 /**
  * The prefix of a GET request, up to the key's type byte: `*2`, a case-insensitive three-byte name,

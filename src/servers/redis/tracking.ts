@@ -8,6 +8,7 @@
  */
 
 import { shortNameBytesMax } from "../../base/long-names.ts";
+import type { Client } from "../../replica/api/client-api.ts";
 import type { Reply } from "../../resp/reply.ts";
 import type { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
@@ -22,7 +23,6 @@ import type {
   TrackingTable,
 } from "./context.ts";
 import { deliverTo } from "./delivery.ts";
-import type { Client } from "./engine-api.ts";
 import { PrefixIndex } from "./prefix-index.ts";
 
 /** Changed keys with a prefix that have not been announced yet. */

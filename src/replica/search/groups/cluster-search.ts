@@ -19,14 +19,9 @@ import {
   type SearchGroups,
 } from "../../../state/search/api.ts";
 import type { ClusterGroups } from "../../../storage/log/cluster-groups.ts";
+import type { Client, LoginMethod, QueuedCommand } from "../../api/client-api.ts";
 import type { DiskWait } from "../../api/disk-wait.ts";
-import type {
-  Client,
-  LoginMethod,
-  QueuedCommand,
-  ReplicaEngine,
-  WriteOutcome,
-} from "../../api/engine-api.ts";
+import type { ReplicaEngine, WriteOutcome } from "../../api/engine-api.ts";
 import type { LocalIndex } from "../local-index.ts";
 import { Coordinator, type CoordinatorDeps } from "./coordinator.ts";
 import { LocalGroup, type LocalGroupDeps } from "./local-group.ts";

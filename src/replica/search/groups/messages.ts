@@ -4,7 +4,7 @@
  */
 import type { User } from "../../../state/acl/user.ts";
 import type { PartsRequest } from "../../../state/search/api.ts";
-import type { LoginMethod } from "../../api/engine-api.ts";
+import type { LoginMethod } from "../../api/client-api.ts";
 
 /** The ways in which a client can log in as a user, and the one that it has used. */
 export type Credentials = Pick<User, "enabled" | "nopass" | "passwords"> & LoginMethod;

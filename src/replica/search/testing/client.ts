@@ -11,8 +11,8 @@ import { Args } from "../../../state/commands/args.ts";
 import { type CommandSpec, isWrite } from "../../../state/commands/command.ts";
 import { commandNamed, withoutContainer } from "../../../state/commands/table.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
+import type { LoginMethod } from "../../api/client-api.ts";
 import { DiskWait } from "../../api/disk-wait.ts";
-import type { LoginMethod } from "../../api/engine-api.ts";
 
 export type Word = string | number | Buffer;
 /** A RESP2 reply. Strings have one character per byte, and an error starts with "-". */

@@ -2,7 +2,7 @@
  * An in-memory engine that applies writes at the end of the event loop tick.
  * @module
  */
-import type { WriteOutcome } from "../../redis/engine-api.ts";
+import type { WriteOutcome } from "../../../replica/api/engine-api.ts";
 import { FakeEngine } from "../../redis/testing/fake.ts";
 
 export class QuickEngine extends FakeEngine {

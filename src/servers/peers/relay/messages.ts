@@ -20,8 +20,8 @@
  * @module
  */
 import { StrongroomError } from "../../../base/errors.ts";
-import type { WatchMark } from "../../../replica/api/engine-api.ts";
 import type { SentScript } from "../../../replica/api/sent-scripts.ts";
+import type { WatchMark } from "../../../replica/api/watch-api.ts";
 import { databasesMax } from "../../../state/keyspace/encoding-limits.ts";
 import type {
   FirstSession,

@@ -2,11 +2,12 @@
  * Connects the rule for startup options (`stored-settings/startup`) to a node and its parameters.
  * @module
  */
+
+import type { Engine } from "../../../replica/api/engine-api.ts";
 import type { ClusterMembership } from "../../../replica/api/peer-api.ts";
 import { shareSettingsCall } from "../../../replica/shared/shared-settings.ts";
 import type { SharedUsers } from "../../../stored-settings/rows.ts";
 import type { StartingNode, StoredParameter } from "../../../stored-settings/startup/node.ts";
-import type { Engine } from "../engine-api.ts";
 import { bulkLimitName, defaultOf, groupNames, normalized } from "./group.ts";
 import { shared } from "./parameters.ts";
 

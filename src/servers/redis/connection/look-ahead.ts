@@ -3,6 +3,8 @@
  * together. These are only hints: nothing here runs a command.
  * @module
  */
+
+import { DiskWait, type NamedCommand } from "../../../replica/api/disk-wait.ts";
 import { RespParser } from "../../../resp/parser.ts";
 import { Args } from "../../../state/commands/args.ts";
 import { arityFits } from "../../../state/commands/errors.ts";
@@ -10,7 +12,6 @@ import { dbsize } from "../../../state/commands/keys/dbsize.ts";
 import { exists } from "../../../state/commands/keys/exists.ts";
 import type { ConnectionServer } from "../connection-api.ts";
 import type { Session, TableEntry } from "../context.ts";
-import { DiskWait, type NamedCommand } from "../engine-api.ts";
 
 /** Two pipelined GETs occupy at least 40 bytes. */
 const aheadBytesMin = 40;

@@ -2,11 +2,13 @@
  * Runs a read command for a connection, and records its duration and its error.
  * @module
  */
+
+import type { Client } from "../../../replica/api/client-api.ts";
+import type { DiskWait } from "../../../replica/api/disk-wait.ts";
 import type { Args } from "../../../state/commands/args.ts";
 import { type CommandSpec, listsKeys } from "../../../state/commands/command.ts";
 import type { ConnectionServer } from "../connection-api.ts";
 import type { ClientConnection, TableEntry } from "../context.ts";
-import type { Client, DiskWait } from "../engine-api.ts";
 import { showCommand } from "../monitor/monitor.ts";
 
 type Reader = ClientConnection & Client & { readonly scriptUser: string | null };

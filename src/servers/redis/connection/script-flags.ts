@@ -4,11 +4,12 @@
  * while one of these applies.
  * @module
  */
+
+import type { Engine } from "../../../replica/api/engine-api.ts";
 import type { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import { discardReply } from "../../../state/machine/discard.ts";
-import type { Engine } from "../engine-api.ts";
 
 /** Null if the command runs no script with flags, or if it will fail. */
 function flagsOf(engine: Engine, spec: CommandSpec | null, args: Args): readonly string[] | null {

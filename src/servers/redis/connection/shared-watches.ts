@@ -28,9 +28,10 @@
  * See docs/decisions/0280-exact-watch.md.
  * @module
  */
+
+import type { WatchMark, WatchState, WatchToken } from "../../../replica/api/watch-api.ts";
 import type { WatchMessage } from "../cluster-api.ts";
 import type { ServerContext, Session } from "../context.ts";
-import type { WatchMark, WatchState, WatchToken } from "../engine-api.ts";
 import { unwatchAll } from "./session.ts";
 import { addWatch } from "./watched.ts";
 

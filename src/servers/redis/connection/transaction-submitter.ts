@@ -3,13 +3,17 @@
  * invariants of `dispatch.ts` apply.
  * @module
  */
+
+import type { Client, QueuedCommand } from "../../../replica/api/client-api.ts";
+import type { DiskWait } from "../../../replica/api/disk-wait.ts";
+import type { WriteOutcome } from "../../../replica/api/engine-api.ts";
+import type { WatchToken } from "../../../replica/api/watch-api.ts";
 import type { RespParser } from "../../../resp/parser.ts";
 import type { RespWriter } from "../../../resp/writer.ts";
 import type { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
 import type { ConnectionServer, ParkedConnection, PauseReason } from "../connection-api.ts";
 import type { ClientConnection, TableEntry, Transaction } from "../context.ts";
-import type { Client, DiskWait, QueuedCommand, WatchToken, WriteOutcome } from "../engine-api.ts";
 import { receiversOf } from "./message-commands.ts";
 import { checkedAgain } from "./permissions.ts";
 import type { ReplyQueue } from "./reply-queue.ts";

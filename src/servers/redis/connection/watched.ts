@@ -3,8 +3,8 @@
  * @module
  */
 import { shortNameBytesMax } from "../../../base/long-names.ts";
+import type { WatchToken } from "../../../replica/api/watch-api.ts";
 import { nameOverheadBytes } from "../client-eviction.ts";
-import type { WatchToken } from "../engine-api.ts";
 
 interface Watched {
   /** Database and name of each key. */

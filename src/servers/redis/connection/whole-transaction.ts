@@ -4,13 +4,14 @@
  * accepts only data commands that would all be queued without an error, and changes nothing.
  * @module
  */
+
+import type { QueuedCommand } from "../../../replica/api/client-api.ts";
 import { RespParser } from "../../../resp/parser.ts";
 import { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
 import { arityFits } from "../../../state/commands/errors.ts";
 import type { ConnectionServer } from "../connection-api.ts";
 import type { Session, TableEntry } from "../context.ts";
-import type { QueuedCommand } from "../engine-api.ts";
 import { notes } from "../tracking.ts";
 import { isPlainData } from "./command-checks.ts";
 

@@ -4,8 +4,9 @@
  * every new connection. A waiting write instead counts towards the memory of its client.
  * @module
  */
+
+import type { Engine } from "../../../replica/api/engine-api.ts";
 import type { ParkedConnection } from "../connection-api.ts";
-import type { Engine } from "../engine-api.ts";
 import type { Host } from "../host.ts";
 
 interface Server {

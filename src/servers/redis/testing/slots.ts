@@ -3,7 +3,7 @@
  * @module
  */
 import { allSlots, formatSlots } from "../../../base/slots.ts";
-import type { SlotOwnership } from "../engine-api.ts";
+import type { SlotOwnership } from "../../../replica/api/settings-api.ts";
 
 export class FakeSlots implements SlotOwnership {
   table: Uint8Array | null = null;

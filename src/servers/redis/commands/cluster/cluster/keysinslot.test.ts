@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { openTestNode } from "../../../../../node/testing/harness.ts";
 import { MemoryDisk } from "../../../../../platform/testing/memory-disk.ts";
 import { callTransaction } from "../../../../../replica/api/call.ts";
-import type { QueuedCommand } from "../../../../../replica/api/engine-api.ts";
+import type { QueuedCommand } from "../../../../../replica/api/client-api.ts";
 import { Args } from "../../../../../state/commands/args.ts";
 import { slotOf } from "../../../../../state/commands/slot.ts";
 import type { Call } from "../../../context.ts";

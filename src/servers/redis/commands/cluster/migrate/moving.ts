@@ -7,6 +7,7 @@
  */
 
 import { callTransaction } from "../../../../../replica/api/call.ts";
+import type { WatchToken } from "../../../../../replica/api/watch-api.ts";
 import type { Word } from "../../../../../resp/requests.ts";
 import { ReplyError, type Value, ValueReply } from "../../../../../resp/values.ts";
 import { Args } from "../../../../../state/commands/args.ts";
@@ -19,7 +20,6 @@ import { olderPayload } from "../../../../../state/commands/rdb/older.ts";
 import { timedHashPayload } from "../../../../../state/commands/rdb/timed-hash.ts";
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
 import type { ServerContext } from "../../../context.ts";
-import type { WatchToken } from "../../../engine-api.ts";
 import type { MigrateRequest } from "./arguments.ts";
 import type { MigrateTarget } from "./target.ts";
 
