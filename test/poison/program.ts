@@ -14,7 +14,7 @@
 import assert from "node:assert";
 import { outputGate } from "../../src/base/output-gate.ts";
 import { ThreadWatchdog } from "../../src/platform/process/watchdog.ts";
-import type { ClientConnection } from "../../src/servers/redis/context.ts";
+import type { ClientConnection } from "../../src/servers/redis/client-connection.ts";
 import type { Args } from "../../src/state/commands/args.ts";
 import {
   type CommandContext,

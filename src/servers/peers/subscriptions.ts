@@ -6,7 +6,7 @@
  * ends. Hazard: a slow node must neither hold up subscribers nor make their changes accumulate.
  * @module
  */
-import type { SubscriptionKind } from "../redis/context.ts";
+import type { SubscriptionKind } from "../redis/pubsub-api.ts";
 import type { RedisServer } from "../redis/server/server.ts";
 import type { PeerLink } from "./link.ts";
 import { type Service, serviceNumbers } from "./services.ts";

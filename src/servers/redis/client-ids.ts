@@ -4,8 +4,10 @@
  * own random base, which needs no coordination and also differs after a restart.
  * @module
  */
+
+import type { ClientConnection } from "./client-connection.ts";
 import type { ClientOrigin } from "./cluster-api.ts";
-import type { ClientConnection, ServerContext } from "./context.ts";
+import type { ServerContext } from "./context.ts";
 
 /** Keeps ids below 10^14, the range in which Lua 5.1 prints an integer exactly. */
 const baseMax = 2 ** 46;

@@ -3,7 +3,9 @@
  * networking.c).
  * @module
  */
-import type { Call, ClientConnection, ServerContext } from "./context.ts";
+
+import type { ClientConnection } from "./client-connection.ts";
+import type { Call, ServerContext } from "./context.ts";
 
 type ClientType = "normal" | "pubsub" | "master" | "replica";
 

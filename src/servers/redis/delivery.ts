@@ -5,7 +5,7 @@
  */
 import { workKind } from "../../replica/api/activity.ts";
 import type { Engine } from "../../replica/api/engine-api.ts";
-import type { ClientConnection } from "./context.ts";
+import type { ClientConnection } from "./client-connection.ts";
 
 /** The commands that are blocked if a delivery crashes the node repeatedly. */
 const commands = {

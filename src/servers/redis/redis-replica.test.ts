@@ -11,8 +11,8 @@ import { until } from "../../platform/testing/wait.ts";
 import type { RedisReplicaMode } from "../../replica/api/redis-replicas-api.ts";
 import { commands } from "../../state/commands/table.ts";
 import { nodeHost } from "../net/host.ts";
+import type { ClientConnection } from "./client-connection.ts";
 import type { Transport } from "./connection-api.ts";
-import type { ClientConnection } from "./context.ts";
 import { loginWithCertificate } from "./server/certificate-login.ts";
 import { RedisServer } from "./server/server.ts";
 

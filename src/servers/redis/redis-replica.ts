@@ -19,7 +19,8 @@ import type {
   RedisSyncRequest,
 } from "../../replica/api/redis-replicas-api.ts";
 import { Args } from "../../state/commands/args.ts";
-import type { ClientConnection, ServerContext, TableEntry } from "./context.ts";
+import type { ClientConnection } from "./client-connection.ts";
+import type { ServerContext, TableEntry } from "./context.ts";
 
 /** Nothing more is written while the socket has more unsent bytes than this. */
 const unsentBytesMax = 256 * 1024;

@@ -12,18 +12,13 @@ import type { Client } from "../../replica/api/client-api.ts";
 import type { Reply } from "../../resp/reply.ts";
 import type { Args } from "../../state/commands/args.ts";
 import type { CommandSpec } from "../../state/commands/command.ts";
+import type { ClientConnection } from "./client-connection.ts";
 import { clientWithId } from "./client-ids.ts";
 import { typeOf } from "./client-info.ts";
-import type {
-  ClientConnection,
-  ServerContext,
-  Session,
-  TableEntry,
-  Tracking,
-  TrackingTable,
-} from "./context.ts";
+import type { ServerContext, TableEntry, TrackingTable } from "./context.ts";
 import { deliverTo } from "./delivery.ts";
 import { PrefixIndex } from "./prefix-index.ts";
+import type { Session, Tracking } from "./session.ts";
 
 /** Changed keys with a prefix that have not been announced yet. */
 interface Prefix {

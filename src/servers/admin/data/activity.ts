@@ -11,9 +11,10 @@ import type * as proto from "../../../proto/strongroom/admin/v1/data_pb.ts";
 import { selectorRules } from "../../../state/acl/describe.ts";
 import type { Selector } from "../../../state/acl/selector.ts";
 import { Args } from "../../../state/commands/args.ts";
+import type { ClientConnection } from "../../redis/client-connection.ts";
 import { flagsOf, memoryOf, secondsSince } from "../../redis/client-info.ts";
-import type { ClientConnection, SlowEntry } from "../../redis/context.ts";
 import type { RedisServer } from "../../redis/server/server.ts";
+import type { SlowEntry } from "../../redis/statistics.ts";
 import { type Actor, admit, readsAllKeys, titleOf } from "./actor.ts";
 
 const clientsMax = 1000;

@@ -11,14 +11,10 @@ import type { Args } from "../../../state/commands/args.ts";
 import { type CommandSpec, isWrite } from "../../../state/commands/command.ts";
 import { arityFits, arityText, noReplicas, outOfMemory } from "../../../state/commands/errors.ts";
 import { importClientName } from "../../../state/commands/import-record.ts";
+import type { ClientConnection } from "../client-connection.ts";
 import type { ConnectionServer } from "../connection-api.ts";
-import type {
-  ClientConnection,
-  ServerContext,
-  Session,
-  TableEntry,
-  Transaction,
-} from "../context.ts";
+import type { ServerContext, TableEntry } from "../context.ts";
+import type { Session, Transaction } from "../session.ts";
 import { permissionError } from "./permissions.ts";
 import { mayWaitLong } from "./run-read.ts";
 import { keepsData, scriptLacksMemory } from "./script-flags.ts";

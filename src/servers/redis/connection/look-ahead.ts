@@ -11,7 +11,8 @@ import { arityFits } from "../../../state/commands/errors.ts";
 import { dbsize } from "../../../state/commands/keys/dbsize.ts";
 import { exists } from "../../../state/commands/keys/exists.ts";
 import type { ConnectionServer } from "../connection-api.ts";
-import type { Session, TableEntry } from "../context.ts";
+import type { TableEntry } from "../context.ts";
+import type { Session } from "../session.ts";
 
 /** Two pipelined GETs occupy at least 40 bytes. */
 const aheadBytesMin = 40;

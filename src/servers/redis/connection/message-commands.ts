@@ -4,7 +4,9 @@
  * @module
  */
 import type { Args } from "../../../state/commands/args.ts";
-import { type PubSub, type Session, switchChannel, type TableEntry } from "../context.ts";
+import type { TableEntry } from "../context.ts";
+import { type PubSub, switchChannel } from "../pubsub-api.ts";
+import type { Session } from "../session.ts";
 import { subscriptions } from "./session.ts";
 
 const joining = new Set(["subscribe", "psubscribe", "ssubscribe"]);

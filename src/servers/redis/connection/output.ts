@@ -9,8 +9,8 @@ import { outputGate } from "../../../base/output-gate.ts";
 import type { BufferPool } from "../../../resp/pool.ts";
 import { type OutputGuard, RespWriter } from "../../../resp/writer.ts";
 import type { ConnectionServer, ParkedConnection, Transport } from "../connection-api.ts";
-import type { Session } from "../context.ts";
 import { delayedBytesMax, outputBytesHigh, UnreadOutput } from "../output-limits.ts";
+import type { Session } from "../session.ts";
 import type { ConnectionMemory } from "./memory.ts";
 
 type Server = Pick<

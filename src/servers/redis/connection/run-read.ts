@@ -7,8 +7,9 @@ import type { Client } from "../../../replica/api/client-api.ts";
 import type { DiskWait } from "../../../replica/api/disk-wait.ts";
 import type { Args } from "../../../state/commands/args.ts";
 import { type CommandSpec, listsKeys } from "../../../state/commands/command.ts";
+import type { ClientConnection } from "../client-connection.ts";
 import type { ConnectionServer } from "../connection-api.ts";
-import type { ClientConnection, TableEntry } from "../context.ts";
+import type { TableEntry } from "../context.ts";
 import { showCommand } from "../monitor/monitor.ts";
 
 type Reader = ClientConnection & Client & { readonly scriptUser: string | null };

@@ -5,7 +5,7 @@
 
 import { detachBuffer } from "../../../base/bytes.ts";
 import type { UserDirectory } from "../../../stored-settings/users.ts";
-import type { Session, Transaction } from "../context.ts";
+import type { Session, Transaction } from "../session.ts";
 
 export function newSession(users: UserDirectory): Session {
   return {

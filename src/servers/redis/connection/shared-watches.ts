@@ -31,7 +31,8 @@
 
 import type { WatchMark, WatchState, WatchToken } from "../../../replica/api/watch-api.ts";
 import type { WatchMessage } from "../cluster-api.ts";
-import type { ServerContext, Session } from "../context.ts";
+import type { ServerContext } from "../context.ts";
+import type { Session } from "../session.ts";
 import { unwatchAll } from "./session.ts";
 import { addWatch } from "./watched.ts";
 

@@ -14,9 +14,11 @@ import {
 } from "../../../state/acl/slots.ts";
 import type { Args } from "../../../state/commands/args.ts";
 import { slotOf } from "../../../state/commands/slot.ts";
+import type { ClientConnection } from "../client-connection.ts";
 import { addressOf, usesTls } from "../cluster-api.ts";
 import type { ConnectionServer } from "../connection-api.ts";
-import type { ClientConnection, TableEntry, Transaction } from "../context.ts";
+import type { TableEntry } from "../context.ts";
+import type { Transaction } from "../session.ts";
 
 const crossSlot = "CROSSSLOT Keys in request don't hash to the same slot";
 const down = "CLUSTERDOWN Hash slot not served; the command was not executed, try again";

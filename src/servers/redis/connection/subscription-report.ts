@@ -4,7 +4,7 @@
  * @module
  */
 import type { ClusterAccess } from "../cluster-api.ts";
-import type { Session } from "../context.ts";
+import type { Session } from "../session.ts";
 
 /** Sends the output once the other nodes have confirmed the change. */
 export async function reportSubscriptions(

@@ -11,7 +11,8 @@ import { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
 import { arityFits } from "../../../state/commands/errors.ts";
 import type { ConnectionServer } from "../connection-api.ts";
-import type { Session, TableEntry } from "../context.ts";
+import type { TableEntry } from "../context.ts";
+import type { Session } from "../session.ts";
 import { notes } from "../tracking.ts";
 import { isPlainData } from "./command-checks.ts";
 

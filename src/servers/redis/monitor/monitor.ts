@@ -6,7 +6,8 @@
 
 import { Args } from "../../../state/commands/args.ts";
 import type { CommandSpec } from "../../../state/commands/command.ts";
-import type { ClientConnection, MonitorFeed, ServerContext, TableEntry } from "../context.ts";
+import type { ClientConnection } from "../client-connection.ts";
+import type { MonitorFeed, ServerContext, TableEntry } from "../context.ts";
 import { deliverTo } from "../delivery.ts";
 import { actsAsOne } from "../group-calls.ts";
 import { nameWords } from "./name-words.ts";

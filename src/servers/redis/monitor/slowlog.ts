@@ -4,7 +4,8 @@
  * @module
  */
 import type { Args } from "../../../state/commands/args.ts";
-import type { ClientConnection, ServerContext, TableEntry } from "../context.ts";
+import type { ClientConnection } from "../client-connection.ts";
+import type { ServerContext, TableEntry } from "../context.ts";
 import { nameWords } from "./name-words.ts";
 import { isSecret, redacted } from "./redaction.ts";
 

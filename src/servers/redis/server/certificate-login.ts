@@ -4,9 +4,10 @@
  * @module
  */
 
+import type { ClientConnection } from "../client-connection.ts";
 import { describe } from "../client-info.ts";
 import { loginByDefault, loginImplicitly } from "../connection/login.ts";
-import type { ClientConnection, ServerContext } from "../context.ts";
+import type { ServerContext } from "../context.ts";
 
 /** A client's certificate, which an authority of the port has issued. */
 export interface ClientCertificate {

@@ -6,7 +6,8 @@
  */
 import { repeatMs } from "../../../audit/access/rule-lines.ts";
 import type { AuditRules } from "../../../state/acl/audit-rules.ts";
-import type { ServerContext, Session } from "../context.ts";
+import type { ServerContext } from "../context.ts";
+import type { Session } from "../session.ts";
 
 /** A search looks back by `repeatMs`, and a line follows its access by a few seconds. */
 const intervalMs = repeatMs - 60_000;

@@ -4,15 +4,13 @@
  * @module
  */
 
+import type { ClientConnection } from "../client-connection.ts";
 import type { MessageKind } from "../cluster-api.ts";
 import { isSentinelListener } from "../connection/message-commands.ts";
 import { subscriptions } from "../connection/session.ts";
-import {
-  type ClientConnection,
-  type ServerContext,
-  type Session,
-  switchChannel,
-} from "../context.ts";
+import type { ServerContext } from "../context.ts";
+import { switchChannel } from "../pubsub-api.ts";
+import type { Session } from "../session.ts";
 import { invalidationChannel } from "../tracking.ts";
 
 /** False if the connection has subscribed only to what this node publishes itself. */

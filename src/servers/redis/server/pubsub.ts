@@ -9,16 +9,12 @@
 import { longNameBytesMax, longNamesMax, shortNameBytesMax } from "../../../base/long-names.ts";
 import type { Reply } from "../../../resp/reply.ts";
 import { globMatches } from "../../../state/commands/glob.ts";
+import type { ClientConnection } from "../client-connection.ts";
 import { nameOverheadBytes } from "../client-eviction.ts";
 import type { MessageKind } from "../cluster-api.ts";
-import {
-  type ClientConnection,
-  type PubSub,
-  type ServerContext,
-  type SubscriptionKind,
-  switchChannel,
-} from "../context.ts";
+import type { ServerContext } from "../context.ts";
 import { deliverTo } from "../delivery.ts";
+import { type PubSub, type SubscriptionKind, switchChannel } from "../pubsub-api.ts";
 import { PatternIndex } from "./pattern-index.ts";
 import { SubscriberCounts } from "./subscriber-counts.ts";
 

@@ -6,13 +6,10 @@
 import { splitAddress } from "../../../base/address.ts";
 import type { Member } from "../../../storage/log/cluster-log.ts";
 import { UserDirectory } from "../../../stored-settings/users.ts";
+import type { ClientConnection } from "../client-connection.ts";
 import { addressOf, type ClientAddresses, usesTls } from "../cluster-api.ts";
-import {
-  type ClientConnection,
-  type MasterNames,
-  type ServerContext,
-  switchChannel,
-} from "../context.ts";
+import type { MasterNames, ServerContext } from "../context.ts";
+import { switchChannel } from "../pubsub-api.ts";
 
 /** The limits on the names that clients have asked for. */
 const askedMax = 16;

@@ -13,7 +13,7 @@ import {
   type SubscribersByChannel,
 } from "../../../state/commands/scripting/subscribers.ts";
 import { nameOverheadBytes } from "../client-eviction.ts";
-import { type GroupSubscribers, type SubscriptionKind, switchChannel } from "../context.ts";
+import { type GroupSubscribers, type SubscriptionKind, switchChannel } from "../pubsub-api.ts";
 import { PatternIndex } from "./pattern-index.ts";
 
 /** If there are at most this many channels, each script is told about all of them. */

@@ -19,7 +19,8 @@ import {
   setForGroup,
 } from "../../config/group.ts";
 import { canonical, sharedKind } from "../../config/parameters.ts";
-import type { Call, SettingChange } from "../../context.ts";
+import type { SettingChange } from "../../config-api.ts";
+import type { Call } from "../../context.ts";
 import { actsAsOne, changeAll, changeOthers, defineGroupCall, okAfter } from "../../group-calls.ts";
 import { serverBudget } from "../budget.ts";
 import { adminFlags, bulkLatin1, command, container, forAllNodes } from "../define.ts";

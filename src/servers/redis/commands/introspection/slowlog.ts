@@ -4,8 +4,9 @@
  */
 
 import { CommandError } from "../../../../state/keyspace/errors.ts";
-import type { Call, SlowEntry } from "../../context.ts";
+import type { Call } from "../../context.ts";
 import { actsAsOne, changeAll, defineGroupCall, withReports } from "../../group-calls.ts";
+import type { SlowEntry } from "../../statistics.ts";
 import { always, bulkLatin1, command, container } from "../define.ts";
 
 const countError = "ERR count should be greater than or equal to -1";

@@ -6,9 +6,10 @@
  */
 import { paidMatch } from "../../../../state/commands/glob.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
-import type { Call, ServerCommand, SubscriptionKind, Subscriptions } from "../../context.ts";
+import type { Call, ServerCommand } from "../../context.ts";
 import { modeOf } from "../../identity.ts";
 import { requireKnown } from "../../known-state.ts";
+import type { SubscriptionKind, Subscriptions } from "../../pubsub-api.ts";
 import { serverBudget } from "../budget.ts";
 import { bulkLatin1, command, container } from "../define.ts";
 

@@ -6,7 +6,8 @@
  */
 import { longNamesText } from "../../../../base/long-names.ts";
 import { CommandError } from "../../../../state/keyspace/errors.ts";
-import type { Call, ServerCommand, SubscriptionKind } from "../../context.ts";
+import type { Call, ServerCommand } from "../../context.ts";
+import type { SubscriptionKind } from "../../pubsub-api.ts";
 import { command } from "../define.ts";
 
 const flags = ["pubsub", "noscript", "loading", "stale"];

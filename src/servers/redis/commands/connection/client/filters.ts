@@ -6,8 +6,8 @@
 import { parseInt64 } from "../../../../../state/commands/args.ts";
 import { syntaxError } from "../../../../../state/commands/errors.ts";
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
+import type { ClientConnection } from "../../../client-connection.ts";
 import { type Asker, flagsOf, secondsSince, typeOf } from "../../../client-info.ts";
-import type { ClientConnection } from "../../../context.ts";
 
 type Filter = (client: ClientConnection) => boolean;
 /** @param at - Index of the filter's value. @throws CommandError */

@@ -7,9 +7,10 @@
  */
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
 import { userSubject } from "../../../audit.ts";
+import type { ClientConnection } from "../../../client-connection.ts";
 import { copiesExcept, ownClients } from "../../../client-ids.ts";
 import type { Asker } from "../../../client-info.ts";
-import type { Call, ClientConnection } from "../../../context.ts";
+import type { Call } from "../../../context.ts";
 import { argsOf, defineGroupCall, requireAll, wordsOf } from "../../../group-calls.ts";
 import { adminFlags, command } from "../../define.ts";
 import { parseFilters, type Selection } from "./filters.ts";

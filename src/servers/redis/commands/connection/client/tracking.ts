@@ -9,7 +9,8 @@ import { syntaxError } from "../../../../../state/commands/errors.ts";
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
 import { clientWithId } from "../../../client-ids.ts";
 import { noLeader } from "../../../connection/client-relay.ts";
-import type { Call, Tracking } from "../../../context.ts";
+import type { Call } from "../../../context.ts";
+import type { Tracking } from "../../../session.ts";
 import { command, sessionFlags } from "../../define.ts";
 
 const reenable =

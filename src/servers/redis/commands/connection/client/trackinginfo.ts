@@ -2,7 +2,7 @@
  * CLIENT TRACKINGINFO. The mode of CLIENT TRACKING, its redirection and its prefixes.
  * @module
  */
-import type { Tracking } from "../../../context.ts";
+import type { Tracking } from "../../../session.ts";
 import { bulkLatin1, command, sessionFlags } from "../../define.ts";
 
 function flagsOf(tracking: Tracking): string[] {

@@ -4,8 +4,9 @@
  * @module
  */
 import { CommandError } from "../../../../../state/keyspace/errors.ts";
+import type { ClientConnection } from "../../../client-connection.ts";
 import { clientWithId } from "../../../client-ids.ts";
-import type { Call, ClientConnection, ServerContext } from "../../../context.ts";
+import type { Call, ServerContext } from "../../../context.ts";
 import { defineGroupCall, requireAll } from "../../../group-calls.ts";
 import { adminFlags, command } from "../../define.ts";
 
