@@ -16,7 +16,7 @@ import { systemClock } from "../platform/process/clock.ts";
 import { keepAliveScheduler, systemScheduler } from "../platform/process/scheduler.ts";
 import { durableCall } from "../replica/api/ask-positions.ts";
 import type { ClusterParts } from "../replica/api/peer-api.ts";
-import { Peers } from "../replica/api/peers.ts";
+import { Peers } from "../replica/peers/peers.ts";
 import { PeerConnections } from "../servers/peers/network.ts";
 import { AccessCheck } from "../storage/log/etcd/client/access-check.ts";
 import { EtcdChannel, type EtcdServers } from "../storage/log/etcd/client/channel.ts";

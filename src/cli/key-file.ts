@@ -10,7 +10,7 @@ import { StrongroomError } from "../base/errors.ts";
 import type { Disk, Random } from "../base/ports.ts";
 import { requireNeverUsed } from "../node/known-database.ts";
 import { whereUsable } from "../platform/disk/path-errors.ts";
-import { foreignNames, holdsData } from "../replica/api/data-directory.ts";
+import { foreignNames, holdsData } from "../replica/files/data-directory.ts";
 import { type CliContext, isDisposable } from "./context.ts";
 import { isInside } from "./paths.ts";
 

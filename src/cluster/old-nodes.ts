@@ -11,7 +11,7 @@
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";
-import type { Topology } from "../replica/api/peers.ts";
+import type { Topology } from "../replica/peers/peers.ts";
 import type { Replica } from "../replica/replica.ts";
 import { statusCall } from "../replica/status.ts";
 import { liveOthers, type Member } from "../storage/log/cluster-log.ts";

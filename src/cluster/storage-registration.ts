@@ -21,7 +21,7 @@ import {
 } from "../formats/codec/control.ts";
 import { epochMax, type Registration } from "../formats/codec/registration.ts";
 import { noStamp } from "../formats/codec/stamp.ts";
-import { definePeerCall } from "../replica/api/peer-call.ts";
+import { definePeerCall } from "../replica/peers/peer-call.ts";
 import type { Replica } from "../replica/replica.ts";
 import { type ClusterLog, hasCandidate, type Member } from "../storage/log/cluster-log.ts";
 

@@ -9,7 +9,7 @@ import { StrongroomError } from "../base/errors.ts";
 import { enrollmentCall } from "../node/enrollment.ts";
 import { fresh, smallOptions, type TestNode } from "../node/testing/harness.ts";
 import { pause, until } from "../platform/testing/wait.ts";
-import { markIncoming } from "../replica/api/data-directory.ts";
+import { markIncoming } from "../replica/files/data-directory.ts";
 import { sampleSlots } from "../servers/admin/slot-sample.ts";
 import { measureSlots } from "../servers/admin/slot-sizes.ts";
 import { StateMachine } from "../state/machine/machine.ts";

@@ -9,8 +9,8 @@ import { isStrongroomError, StrongroomError } from "../base/errors.ts";
 import { isRetryable, retry } from "../base/retry.ts";
 import { unwrapDek, type WrappedDek } from "../control/deks.ts";
 import { checkPreconditions } from "../control/preconditions.ts";
-import { definePeerCall } from "../replica/api/peer-call.ts";
-import { errorAtNode } from "../replica/api/peers.ts";
+import { definePeerCall } from "../replica/peers/peer-call.ts";
+import { errorAtNode } from "../replica/peers/peers.ts";
 import type { Replica } from "../replica/replica.ts";
 import { type ClusterLog, liveOthers, type Member } from "../storage/log/cluster-log.ts";
 

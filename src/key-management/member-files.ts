@@ -10,8 +10,8 @@ import { waitUntil } from "../base/wait-until.ts";
 import { wrappedDeks } from "../control/deks.ts";
 import { activeKey } from "../control/document.ts";
 import type { LocalMachine } from "../replica/api/machine-api.ts";
-import { definePeerCall } from "../replica/api/peer-call.ts";
 import type { NodeContext } from "../replica/node-context.ts";
+import { definePeerCall } from "../replica/peers/peer-call.ts";
 import type { Replica } from "../replica/replica.ts";
 import { liveOthers } from "../storage/log/cluster-log.ts";
 

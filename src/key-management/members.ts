@@ -12,7 +12,7 @@ import { waitUntil } from "../base/wait-until.ts";
 import type { NodeStatus } from "../replica/api/api.ts";
 import { durableCall } from "../replica/api/ask-positions.ts";
 import type { ProofCount } from "../replica/api/key-api.ts";
-import { definePeerCall, longCallMsMax } from "../replica/api/peer-call.ts";
+import { definePeerCall, longCallMsMax } from "../replica/peers/peer-call.ts";
 import { statusCall } from "../replica/status.ts";
 import { liveOthers, type Member } from "../storage/log/cluster-log.ts";
 import type { KeyFiles } from "./key-files.ts";

@@ -7,7 +7,7 @@ import { StrongroomError } from "../base/errors.ts";
 import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "../cluster/testing/nodes.ts";
 import { fresh } from "../node/testing/harness.ts";
 import { until } from "../platform/testing/wait.ts";
-import { folders } from "../replica/api/data-directory.ts";
+import { folders } from "../replica/files/data-directory.ts";
 import { openPair, storeValue } from "./testing/group.ts";
 
 test("skip: no node of a cluster could apply the entry", async () => {

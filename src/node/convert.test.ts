@@ -12,7 +12,7 @@ import { checkDurability } from "../platform/testing/durability.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { sized } from "../platform/testing/sized.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
-import { markFlushed } from "../replica/api/data-directory.ts";
+import { markFlushed } from "../replica/files/data-directory.ts";
 import { attachToNewLog } from "./convert.ts";
 import { convertDirectory, withStoppedNode } from "./open.ts";
 import { forgetFormer } from "./restore/restore.ts";

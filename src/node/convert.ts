@@ -18,7 +18,7 @@ import { firstGeneration, newHistoryId } from "../control/document.ts";
 import { readKeyringFile } from "../control/keeper.ts";
 import type { Position } from "../control/positions.ts";
 import { listedErasures } from "../key-management/erasure/backups.ts";
-import { keyringGroup, markFlushed, mayBeUnflushed } from "../replica/api/data-directory.ts";
+import { keyringGroup, markFlushed, mayBeUnflushed } from "../replica/files/data-directory.ts";
 import type { NodeSystem } from "../replica/node-context.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ClusterRoot } from "../storage/log/cluster-log.ts";

@@ -15,7 +15,7 @@ import {
   holdsData,
   isStandby,
   keyringGroup,
-} from "../replica/api/data-directory.ts";
+} from "../replica/files/data-directory.ts";
 import { manifestName } from "../storage/log/segments/format.ts";
 
 /** A conversion creates the manifest last, and deletes it first. */

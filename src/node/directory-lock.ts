@@ -7,7 +7,7 @@
 import { dirname, resolve } from "node:path";
 import { StrongroomError } from "../base/errors.ts";
 import type { Disk, FileLock } from "../base/ports.ts";
-import { folders, knownNames } from "../replica/api/data-directory.ts";
+import { folders, knownNames } from "../replica/files/data-directory.ts";
 
 /** The lock on a data directory. */
 export interface DirectoryLock {

@@ -5,7 +5,7 @@ import { expect, test, vi } from "vitest";
 import { closeAll, TestCluster } from "../cluster/testing/nodes.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { until } from "../platform/testing/wait.ts";
-import { isUsed, joiningPath } from "../replica/api/data-directory.ts";
+import { isUsed, joiningPath } from "../replica/files/data-directory.ts";
 import { openTestNode } from "./testing/harness.ts";
 
 test("start: a write whose sync failed is durable once it is served from a full disk", async () => {

@@ -9,7 +9,7 @@ import { portsOf } from "../cluster/machines/addresses.ts";
 import { NodeMachines } from "../cluster/machines/machines.ts";
 import { probePort } from "../platform/net/port-probe.ts";
 import type { MachineStatus, MemberFile } from "../replica/api/machine-api.ts";
-import { definePeerCall } from "../replica/api/peer-call.ts";
+import { definePeerCall } from "../replica/peers/peer-call.ts";
 import type { Replica } from "../replica/replica.ts";
 
 /** What a joining machine must know about the cluster. */

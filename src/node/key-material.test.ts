@@ -16,7 +16,7 @@ import { systemRandom } from "../platform/crypto/random.ts";
 import { systemScheduler } from "../platform/process/scheduler.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
-import { folders, keyringGroup } from "../replica/api/data-directory.ts";
+import { folders, keyringGroup } from "../replica/files/data-directory.ts";
 import { openSegmentLog } from "../storage/log/segments/open.ts";
 import { appendNumbered } from "../storage/log/testing/segments.ts";
 import { manifestKind, manifestPath } from "../storage/store/segments/format/file-names.ts";

@@ -17,7 +17,7 @@ import type { Disk, FileLock } from "../base/ports.ts";
 import { TurnQueue } from "../base/turn-queue.ts";
 import type { KnownPosition } from "../control/positions.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
-import { holdsData, isUsed } from "../replica/api/data-directory.ts";
+import { holdsData, isUsed } from "../replica/files/data-directory.ts";
 import {
   defaultStateDir,
   stateFolderOf,

@@ -28,16 +28,16 @@ import { StoreReplacement } from "../cluster/repair/store-repair.ts";
 import { MemberView } from "../cluster/view.ts";
 import type { KeyringFileDocument } from "../control/document.ts";
 import { confirmReplayed } from "../control/reconcile.ts";
+import { diesInOwnWork } from "../replica/crash-reports.ts";
 import {
   folders,
   type GroupPlace,
   keyringGroup,
   markFlushed,
   markUnflushed,
-} from "../replica/api/data-directory.ts";
-import type { LocalPeer } from "../replica/api/peer-network.ts";
-import { diesInOwnWork } from "../replica/crash-reports.ts";
+} from "../replica/files/data-directory.ts";
 import type { NodeContext, NodeSystem } from "../replica/node-context.ts";
+import type { LocalPeer } from "../replica/peers/peer-network.ts";
 import type { Replica } from "../replica/replica.ts";
 import { scrubKeyringFile } from "../replica/scrubber.ts";
 import type { ClusterLog, Member } from "../storage/log/cluster-log.ts";

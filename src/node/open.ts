@@ -29,7 +29,7 @@ import { pathError } from "../platform/disk/path-errors.ts";
 import { bootId } from "../platform/process/boot-id.ts";
 import { keepingAlive } from "../platform/process/scheduler.ts";
 import type { NodeOptions } from "../replica/api/api.ts";
-import { type GroupPlace, holdsData, keyringGroup } from "../replica/api/data-directory.ts";
+import { type GroupPlace, holdsData, keyringGroup } from "../replica/files/data-directory.ts";
 import type { NodeSystem } from "../replica/node-context.ts";
 import type { Replica } from "../replica/replica.ts";
 import { resumeAtStore } from "../replica/resume.ts";

@@ -38,7 +38,7 @@ import { epochMax } from "../formats/codec/registration.ts";
 import { purposes } from "../formats/codec/wrapped-keys.ts";
 import type { Primitives } from "../platform/crypto/primitives.ts";
 import { systemScheduler } from "../platform/process/scheduler.ts";
-import { keyringGroup } from "../replica/api/data-directory.ts";
+import { keyringGroup } from "../replica/files/data-directory.ts";
 import { readLocalRows } from "../replica/keystate/local-records.ts";
 import { openSegmentLog, type SegmentLog } from "../storage/log/segments/open.ts";
 import { clusterOfLog } from "../storage/log/segments/salvage.ts";

@@ -25,7 +25,7 @@ import { nodePrimitives } from "../platform/crypto/node.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../platform/testing/memory-objects.ts";
 import { pause } from "../platform/testing/wait.ts";
-import { folders } from "../replica/api/data-directory.ts";
+import { folders } from "../replica/files/data-directory.ts";
 import { LogSession } from "../replica/propose/log-session.ts";
 import { checkLogMatchesStore, checkPosition } from "./checks.ts";
 import { attachToNewLog } from "./convert.ts";

@@ -11,7 +11,7 @@ import { abortable } from "../base/timeout.ts";
 import { removeFolder } from "../cluster/repair/snapshot/send.ts";
 import { activeKey, bornEncrypted } from "../control/document.ts";
 import { anonymousBytes, memoryBytes } from "../platform/process/memory.ts";
-import { folders } from "../replica/api/data-directory.ts";
+import { folders } from "../replica/files/data-directory.ts";
 import type { Replica } from "../replica/replica.ts";
 import { interrupted } from "./errors.ts";
 import type { SnapshotFormat } from "./snapshot-encoder.ts";

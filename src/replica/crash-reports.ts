@@ -5,8 +5,8 @@
  * @module
  */
 import { isOfClient, workKind } from "./api/activity.ts";
-import type { Crash } from "./api/activity-file.ts";
 import { causeTexts, describeRequest, reportBlock } from "./dropped-entries.ts";
+import type { Crash } from "./files/activity-file.ts";
 import type { ReplicaParts } from "./parts.ts";
 import type { CommandBlocks } from "./shared/command-blocks.ts";
 import { changeUsersCall } from "./shared/replicated-users.ts";

@@ -4,10 +4,10 @@
  * @module
  */
 
-import type { Crash } from "./api/activity-file.ts";
 import { ownUser } from "./api/user-tag.ts";
 import type { EntryGuard } from "./apply/entry-guard.ts";
 import type { Cause, Failure } from "./apply/progress-file.ts";
+import type { Crash } from "./files/activity-file.ts";
 import type { NodeContext } from "./node-context.ts";
 import { type CommandBlocks, commandName } from "./shared/command-blocks.ts";
 

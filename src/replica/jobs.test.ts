@@ -9,8 +9,8 @@ import { ManualTime } from "../platform/testing/manual-time.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
 import { CommandError } from "../state/keyspace/errors.ts";
 import { Activity } from "./api/activity.ts";
-import { ActivityFile } from "./api/activity-file.ts";
 import { StateHolder } from "./api/replica-state.ts";
+import { ActivityFile } from "./files/activity-file.ts";
 import { ReplicaJobs } from "./jobs.ts";
 import type { Replica } from "./replica.ts";
 

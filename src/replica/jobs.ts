@@ -17,8 +17,8 @@ import {
 } from "../base/job.ts";
 import { CommandError } from "../state/keyspace/errors.ts";
 import { nameTag, workKind } from "./api/activity.ts";
-import { type Crash, latestOf } from "./api/activity-file.ts";
 import type { StateView } from "./api/replica-state.ts";
+import { type Crash, latestOf } from "./files/activity-file.ts";
 import type { NodeSystem } from "./node-context.ts";
 
 /** A refused command is also an expected failure. Its reply never contains user data. */

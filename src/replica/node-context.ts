@@ -21,15 +21,15 @@ import type { ObjectStore } from "../platform/objects/objects.ts";
 import type { EntriesNative } from "../state/keyspace/resident/ports.ts";
 import type { ScriptRuntime } from "../state/lua/runtime.ts";
 import type { Activity } from "./api/activity.ts";
-import type { ActivityFile } from "./api/activity-file.ts";
 import type { NodeOptions } from "./api/api.ts";
 import type { Observers } from "./api/observers.ts";
 import type { ClusterParts, NodeTrust } from "./api/peer-api.ts";
-import type { Peers } from "./api/peers.ts";
-import type { ScrubFile } from "./api/scrub-file.ts";
 import type { ProgressFile } from "./apply/progress-file.ts";
 import type { AlarmCounts } from "./counters/alarms.ts";
 import type { CommandProbe } from "./counters/latency-probe.ts";
+import type { ActivityFile } from "./files/activity-file.ts";
+import type { ScrubFile } from "./files/scrub-file.ts";
+import type { Peers } from "./peers/peers.ts";
 import type { NodeSettings } from "./settings.ts";
 
 /** System resources, and callbacks into the host program. */

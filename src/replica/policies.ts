@@ -13,7 +13,7 @@ import { hasFeature } from "../base/feature-level.ts";
 import { settingOf } from "../settings/options.ts";
 import { backupRows, policyRows } from "../state/commands/server/backup-rows.ts";
 import type { RowChange } from "../state/keyspace/stored-rows.ts";
-import { definePeerCall } from "./api/peer-call.ts";
+import { definePeerCall } from "./peers/peer-call.ts";
 import { writeRows } from "./propose/own-write.ts";
 import type { Replica } from "./replica.ts";
 

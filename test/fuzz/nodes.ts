@@ -17,7 +17,7 @@ import { systemClock } from "../../src/platform/process/clock.ts";
 import { systemScheduler } from "../../src/platform/process/scheduler.ts";
 import { MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
 import type { ClusterMembership } from "../../src/replica/api/peer-api.ts";
-import { Peers } from "../../src/replica/api/peers.ts";
+import { Peers } from "../../src/replica/peers/peers.ts";
 import type { Replica } from "../../src/replica/replica.ts";
 import { nodeHost } from "../../src/servers/net/host.ts";
 import { type Listening, serveRedis } from "../../src/servers/net/listen.ts";

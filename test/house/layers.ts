@@ -80,7 +80,9 @@ const orders: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ],
   "src/stored-settings": [[""], ["startup"]],
   "src/replica": [
+    ["peers"],
     ["api", "records"],
+    ["files"],
     ["counters", "flush", "keystate"],
     ["propose"],
     ["eviction", "prepare", "reply", "search", "shared"],

@@ -16,7 +16,7 @@ import { bootIdPath } from "../../src/platform/process/boot-id.ts";
 import { type CrashVariant, MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
 import { durableCall } from "../../src/replica/api/ask-positions.ts";
 import type { ClusterParts } from "../../src/replica/api/peer-api.ts";
-import { Peers } from "../../src/replica/api/peers.ts";
+import { Peers } from "../../src/replica/peers/peers.ts";
 import type { Replica } from "../../src/replica/replica.ts";
 import { nodeHost } from "../../src/servers/net/host.ts";
 import { PeerConnections } from "../../src/servers/peers/network.ts";

@@ -11,7 +11,7 @@ import { systemClock as clock } from "../../src/platform/process/clock.ts";
 import { systemScheduler as scheduler } from "../../src/platform/process/scheduler.ts";
 import { MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
 import type { NodeOptions } from "../../src/replica/api/api.ts";
-import { Peers } from "../../src/replica/api/peers.ts";
+import { Peers } from "../../src/replica/peers/peers.ts";
 import type { Replica } from "../../src/replica/replica.ts";
 import { PeerConnections } from "../../src/servers/peers/network.ts";
 import { EtcdChannel, type EtcdServers } from "../../src/storage/log/etcd/client/channel.ts";

@@ -11,7 +11,7 @@ import { node16Of, type Registration, sessionIdOf } from "../../formats/codec/re
 import { entryTextAt, LogOpener } from "../../formats/sealed/log.ts";
 import { logPrefix } from "../../formats/sealed/place.ts";
 import type { Primitives } from "../../platform/crypto/primitives.ts";
-import { keyringGroup } from "../../replica/api/data-directory.ts";
+import { keyringGroup } from "../../replica/files/data-directory.ts";
 import { Args } from "../../state/commands/args.ts";
 import { addKeys, type EntryBatch } from "./history.ts";
 

@@ -18,7 +18,7 @@ import { StrongroomError } from "../../base/errors.ts";
 import { stopLogOf } from "../../cluster/groups/directory-guard.ts";
 import { lineageOf } from "../../cluster/recovery/log-match.ts";
 import { withinAnswer } from "../../platform/objects/objects.ts";
-import { definePeerCall } from "../../replica/api/peer-call.ts";
+import { definePeerCall } from "../../replica/peers/peer-call.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 import { describeAuthor } from "../read/authorship.ts";
 import { readTimelineRow } from "../timeline-row.ts";

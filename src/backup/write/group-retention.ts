@@ -5,8 +5,8 @@
  * @module
  */
 import { isStrongroomError } from "../../base/errors.ts";
-import { definePeerCall } from "../../replica/api/peer-call.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
+import { definePeerCall } from "../../replica/peers/peer-call.ts";
 import { policiesOf } from "../../replica/policies.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 

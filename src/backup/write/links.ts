@@ -9,7 +9,7 @@ import { emptyFolder } from "../../cluster/repair/snapshot/files.ts";
 import { removeFolder } from "../../cluster/repair/snapshot/send.ts";
 import { controlTables, keyringKey } from "../../control/records.ts";
 import type { Point, RowList } from "../../formats/backup/content.ts";
-import { folders } from "../../replica/api/data-directory.ts";
+import { folders } from "../../replica/files/data-directory.ts";
 import { segmentPath } from "../../storage/store/segments/format/file-names.ts";
 import type { ManifestSegment } from "../../storage/store/segments/format/manifest.ts";
 import type { VerifiedSegment } from "../../storage/store/segments/recovery/verified-copy.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
-import type { PeerCall } from "../../replica/api/peer-call.ts";
+import type { PeerCall } from "../../replica/peers/peer-call.ts";
 import { liveOthers, type Member } from "../../storage/log/cluster-log.ts";
 import type { BackupReplica } from "../backup-replica.ts";
 

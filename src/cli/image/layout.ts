@@ -12,7 +12,7 @@ import { dirname, join, relative, resolve } from "node:path";
 import type { BlockingFiles, Disk } from "../../base/ports.ts";
 import { isSystemError } from "../../platform/disk/path-errors.ts";
 import type { Container, Mount } from "../../platform/process/container.ts";
-import { holdsData, isStandby, isUsed } from "../../replica/api/data-directory.ts";
+import { holdsData, isStandby, isUsed } from "../../replica/files/data-directory.ts";
 import { isInside } from "../paths.ts";
 
 const redisPort = 6379;

@@ -11,7 +11,7 @@ import type { MachineToken } from "../../cluster/machines/token.ts";
 import { type Kek, moveToKeystore, unwrapAll } from "../../control/deks.ts";
 import { Keystore } from "../../crypto/keystore.ts";
 import { loadPrimitives } from "../../platform/crypto/primitives.ts";
-import type { PeerAddress, PeerNetwork } from "../../replica/api/peer-network.ts";
+import type { PeerAddress, PeerNetwork } from "../../replica/peers/peer-network.ts";
 import { sendRequest } from "../../servers/peers/call-stream.ts";
 import { RemoteNode } from "../../servers/peers/remote.ts";
 import { PeerTls } from "../../servers/peers/tls.ts";

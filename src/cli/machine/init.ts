@@ -13,7 +13,7 @@ import { readKeyringFile } from "../../control/keeper.ts";
 import { type KekWaiting, waitForKek } from "../../crypto/kek/kek-retry.ts";
 import { hasOwnLog, isMember, refuseUnfinished } from "../../node/directory-kind.ts";
 import { requireNeverUsed } from "../../node/known-database.ts";
-import { foreignNames, holdsData } from "../../replica/api/data-directory.ts";
+import { foreignNames, holdsData } from "../../replica/files/data-directory.ts";
 import { isDisposable } from "../context.ts";
 import { defaultKeyFile } from "../key-file.ts";
 import { newKeyAdvice } from "../serve/banner.ts";

@@ -20,7 +20,6 @@ import { isSystemError } from "../../platform/disk/path-errors.ts";
 import { memoryBytes } from "../../platform/process/memory.ts";
 import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
-import { keyringGroup } from "../../replica/api/data-directory.ts";
 import {
   copiesMinOf,
   type FaultTolerance,
@@ -30,6 +29,7 @@ import {
   type MemberFile,
   startsLog,
 } from "../../replica/api/machine-api.ts";
+import { keyringGroup } from "../../replica/files/data-directory.ts";
 import type { ClusterRoot } from "../../storage/log/cluster-log.ts";
 import { progressLines } from "../cluster/recover.ts";
 import type { CliContext } from "../context.ts";

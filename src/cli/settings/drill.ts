@@ -9,7 +9,7 @@ import { join, resolve } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
 import { whereUsable } from "../../platform/disk/path-errors.ts";
-import { holdsData, isStandby } from "../../replica/api/data-directory.ts";
+import { holdsData, isStandby } from "../../replica/files/data-directory.ts";
 import { isInside } from "../paths.ts";
 import type { Settings } from "./resolve.ts";
 

@@ -6,7 +6,7 @@
  */
 import type { Disk } from "../../base/ports.ts";
 import { isUnwritable } from "../../platform/disk/lock.ts";
-import { folders } from "../../replica/api/data-directory.ts";
+import { folders } from "../../replica/files/data-directory.ts";
 
 /** If there is no lock file, no node is using the directory. */
 const unheld = { release(): void {} };

@@ -16,8 +16,8 @@ import {
   type ExaminedNode,
   etcdRefusalsIn,
 } from "../../replica/api/doctor-api.ts";
-import { definePeerCall } from "../../replica/api/peer-call.ts";
-import type { Peers } from "../../replica/api/peers.ts";
+import { definePeerCall } from "../../replica/peers/peer-call.ts";
+import type { Peers } from "../../replica/peers/peers.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { statusCall } from "../../replica/status.ts";
 import type { GroupDirectory } from "../../storage/log/cluster-directory.ts";

@@ -17,7 +17,7 @@
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { JobOptions } from "../../base/job.ts";
-import { definePeerCall } from "../../replica/api/peer-call.ts";
+import { definePeerCall } from "../../replica/peers/peer-call.ts";
 import { writeRows } from "../../replica/propose/own-write.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { userRules } from "../../state/commands/server/user-rules.ts";

@@ -7,8 +7,8 @@
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { JobOptions } from "../../base/job.ts";
 import type { UserDifference } from "../../replica/api/peer-api.ts";
-import { definePeerCall } from "../../replica/api/peer-call.ts";
-import type { Peers } from "../../replica/api/peers.ts";
+import { definePeerCall } from "../../replica/peers/peer-call.ts";
+import type { Peers } from "../../replica/peers/peers.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { defaultName, User } from "../../state/acl/user.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";

@@ -9,7 +9,7 @@ import { parseSlots } from "../../base/slots.ts";
 import { fresh, smallOptions, type TestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { pause, until } from "../../platform/testing/wait.ts";
-import { joiningPath } from "../../replica/api/data-directory.ts";
+import { joiningPath } from "../../replica/files/data-directory.ts";
 import type { AdminBackend } from "../../servers/admin/backend.ts";
 import { beginMigration } from "../../servers/admin/slots.ts";
 import type { ClusterGroups } from "../../storage/log/cluster-groups.ts";

@@ -3,7 +3,7 @@
 // @module-tag virtual-time
 import { expect, onTestFinished, test, vi } from "vitest";
 import { pause, until } from "../../platform/testing/wait.ts";
-import type { Caller } from "../../replica/api/peer-network.ts";
+import type { Caller } from "../../replica/peers/peer-network.ts";
 import { listChanges } from "../../state/keyspace/slots/group-list.ts";
 import type { ClusterGroups } from "../../storage/log/cluster-groups.ts";
 import { TestGroups } from "../testing/groups.ts";

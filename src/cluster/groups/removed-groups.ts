@@ -11,7 +11,7 @@
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
-import type { Caller } from "../../replica/api/peer-network.ts";
+import type { Caller } from "../../replica/peers/peer-network.ts";
 import { readGroupList } from "../../state/keyspace/slots/group-list.ts";
 import type { ClusterGroups } from "../../storage/log/cluster-groups.ts";
 import type { GroupSide } from "./slots/group-side.ts";

@@ -12,8 +12,8 @@ import { waitUntil } from "../../base/wait-until.ts";
 import { keyOperations } from "../../key-management/operations.ts";
 import { requestBytesOf } from "../../key-management/requests.ts";
 import type { Applied, KeyOperations } from "../../replica/api/key-api.ts";
-import { definePeerCall } from "../../replica/api/peer-call.ts";
-import { errorAtNode } from "../../replica/api/peers.ts";
+import { definePeerCall } from "../../replica/peers/peer-call.ts";
+import { errorAtNode } from "../../replica/peers/peers.ts";
 import type { Replica } from "../../replica/replica.ts";
 
 const leaderOperations = [

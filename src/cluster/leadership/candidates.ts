@@ -6,8 +6,8 @@
  */
 import type { Scheduler } from "../../base/ports.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
-import type { Peers } from "../../replica/api/peers.ts";
 import { type Fitness, fitnessWith, type Rank, rank } from "../../replica/api/rank.ts";
+import type { Peers } from "../../replica/peers/peers.ts";
 import { statusCall } from "../../replica/status.ts";
 import { type Member, priorityOf } from "../../storage/log/cluster-log.ts";
 import { inTime } from "../doctor/examination.ts";

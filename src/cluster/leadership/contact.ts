@@ -9,7 +9,7 @@ import { StrongroomError } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
 import { RunningTime } from "../../base/running-time.ts";
 import type { LeaderReach } from "../../replica/api/cluster-role.ts";
-import type { Peers } from "../../replica/api/peers.ts";
+import type { Peers } from "../../replica/peers/peers.ts";
 import { statusCall } from "../../replica/status.ts";
 import { type ClusterLog, hasCandidate, type Member } from "../../storage/log/cluster-log.ts";
 

@@ -3,8 +3,8 @@
 import { expect, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
-import type { Peers } from "../../replica/api/peers.ts";
 import { fitnessWith } from "../../replica/api/rank.ts";
+import type { Peers } from "../../replica/peers/peers.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 import { transferLeadership } from "./transfer.ts";
 

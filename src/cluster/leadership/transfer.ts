@@ -16,7 +16,7 @@ import type { Scheduler } from "../../base/ports.ts";
 import type { RetryPorts } from "../../base/retry.ts";
 import { waitUntil } from "../../base/wait-until.ts";
 import type { ClusterMembership, ClusterView } from "../../replica/api/peer-api.ts";
-import { definePeerCall } from "../../replica/api/peer-call.ts";
+import { definePeerCall } from "../../replica/peers/peer-call.ts";
 import { liveOthers, type Member } from "../../storage/log/cluster-log.ts";
 import { askCandidates, bestOnRequest, fitnessOf } from "./candidates.ts";
 import { isAble, mayBeNamed } from "./policy.ts";

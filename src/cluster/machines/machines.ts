@@ -21,7 +21,7 @@ import type {
   RolloverProgress,
 } from "../../replica/api/machine-api.ts";
 import { faultToleranceOf } from "../../replica/api/machine-api.ts";
-import { definePeerCall } from "../../replica/api/peer-call.ts";
+import { definePeerCall } from "../../replica/peers/peer-call.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { statusCall } from "../../replica/status.ts";
 import {

@@ -19,9 +19,9 @@ import type {
   NewAuthority,
   RolloverProgress,
 } from "../../replica/api/machine-api.ts";
-import { definePeerCall } from "../../replica/api/peer-call.ts";
-import { errorAtNode } from "../../replica/api/peers.ts";
 import type { NodeContext } from "../../replica/node-context.ts";
+import { definePeerCall } from "../../replica/peers/peer-call.ts";
+import { errorAtNode } from "../../replica/peers/peers.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { unwrapSecret, wrapSecret } from "./member-file.ts";
 import { predecessorsAfter } from "./successor.ts";

@@ -20,8 +20,6 @@ import { type Position, positionAt } from "../../control/positions.ts";
 import { entryHeaderIn } from "../../formats/codec/log-entry.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
 import { askPositions, type PositionAnswer } from "../../replica/api/ask-positions.ts";
-import { definePeerCall } from "../../replica/api/peer-call.ts";
-import type { Peers } from "../../replica/api/peers.ts";
 import type {
   AdoptionOrder,
   PositionReport,
@@ -30,6 +28,8 @@ import type {
   RecoveryRequest,
 } from "../../replica/api/recovery-api.ts";
 import type { NodeContext } from "../../replica/node-context.ts";
+import { definePeerCall } from "../../replica/peers/peer-call.ts";
+import type { Peers } from "../../replica/peers/peers.ts";
 import { statusCall } from "../../replica/status.ts";
 import { agreedCopy } from "../../storage/log/agreed-copy.ts";
 import type { GroupDirectory } from "../../storage/log/cluster-directory.ts";

@@ -10,7 +10,7 @@ import { poisonAppend, poisonKey } from "../../node/testing/poison.ts";
 import { systemScheduler } from "../../platform/process/scheduler.ts";
 import { throwBug } from "../../platform/testing/bug.ts";
 import { until } from "../../platform/testing/wait.ts";
-import type { PeerNetwork } from "../../replica/api/peer-network.ts";
+import type { PeerNetwork } from "../../replica/peers/peer-network.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "../testing/nodes.ts";
 

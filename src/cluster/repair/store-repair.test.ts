@@ -10,7 +10,7 @@ import { corruptValue } from "../../node/testing/corruption.ts";
 import { fresh } from "../../node/testing/harness.ts";
 import { interceptCall } from "../../node/testing/local-peers.ts";
 import { pause, until } from "../../platform/testing/wait.ts";
-import type { PeerNetwork } from "../../replica/api/peer-network.ts";
+import type { PeerNetwork } from "../../replica/peers/peer-network.ts";
 import {
   closeAll,
   inStep,

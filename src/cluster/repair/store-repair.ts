@@ -12,9 +12,9 @@
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { exponentialBackoff, type RetryPolicy, retry } from "../../base/retry.ts";
 import { waitUntil } from "../../base/wait-until.ts";
-import { definePeerCall } from "../../replica/api/peer-call.ts";
-import { neverScrubbed } from "../../replica/api/scrub-file.ts";
+import { neverScrubbed } from "../../replica/files/scrub-file.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
+import { definePeerCall } from "../../replica/peers/peer-call.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { hasLasted, reportCorruption, type Verdict } from "../../replica/scrubber.ts";
 import { type ClusterLog, liveOthers, type Member } from "../../storage/log/cluster-log.ts";

@@ -9,7 +9,7 @@ import { corruptValue } from "../../node/testing/corruption.ts";
 import type { TestNode } from "../../node/testing/harness.ts";
 import type { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { until } from "../../platform/testing/wait.ts";
-import type { PeerNetwork } from "../../replica/api/peer-network.ts";
+import type { PeerNetwork } from "../../replica/peers/peer-network.ts";
 import { closeAll, inStep, TestCluster } from "./nodes.ts";
 
 export const sizes = { x: 3000, y: 4000, z: 5000 };

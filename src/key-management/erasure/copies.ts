@@ -4,7 +4,7 @@
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
-import { definePeerCall } from "../../replica/api/peer-call.ts";
+import { definePeerCall } from "../../replica/peers/peer-call.ts";
 import { originName } from "../../state/commands/server/backup-rows.ts";
 import type { ErasureReplica } from "./erasure-replica.ts";
 import { changeRows } from "./writes.ts";

@@ -9,7 +9,7 @@
 
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Applied } from "../../replica/api/key-api.ts";
-import { definePeerCall } from "../../replica/api/peer-call.ts";
+import { definePeerCall } from "../../replica/peers/peer-call.ts";
 import type { ErasureOrder, ErasureRow, Marks } from "../../replica/shared/erasure-rows.ts";
 import { hasUnknownBackup } from "../backup-keys.ts";
 import { reused } from "../requests.ts";

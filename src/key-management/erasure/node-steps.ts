@@ -7,8 +7,8 @@
 
 import { StrongroomError } from "../../base/errors.ts";
 import { waitUntil } from "../../base/wait-until.ts";
-import { definePeerCall } from "../../replica/api/peer-call.ts";
 import { flushDeletions } from "../../replica/flush/deletions.ts";
+import { definePeerCall } from "../../replica/peers/peer-call.ts";
 import type { CycleRow, NodeCounts } from "../../replica/shared/erasure-rows.ts";
 import { rewriting } from "../operations.ts";
 import { copiesOf, dataUnder } from "../proof.ts";

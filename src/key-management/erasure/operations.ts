@@ -11,7 +11,7 @@ import type {
   ErasureState,
   ErasureStatus,
 } from "../../replica/api/erasure-api.ts";
-import { definePeerCall } from "../../replica/api/peer-call.ts";
+import { definePeerCall } from "../../replica/peers/peer-call.ts";
 import type { ErasureRow } from "../../replica/shared/erasure-rows.ts";
 import { requestBytesOf } from "../requests.ts";
 import { expiryMs } from "./backups.ts";

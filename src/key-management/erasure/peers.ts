@@ -5,7 +5,7 @@
  */
 
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
-import { longCallMsMax, type PeerCall } from "../../replica/api/peer-call.ts";
+import { longCallMsMax, type PeerCall } from "../../replica/peers/peer-call.ts";
 import { readGroupList } from "../../state/keyspace/slots/group-list.ts";
 import { requireAllRunning } from "../members.ts";
 import type { ErasureReplica } from "./erasure-replica.ts";

@@ -30,7 +30,7 @@
 import { StrongroomError } from "../../base/errors.ts";
 import type { JobOptions, JobScope } from "../../base/job.ts";
 import { exponentialBackoff } from "../../base/retry.ts";
-import { definePeerCall } from "../../replica/api/peer-call.ts";
+import { definePeerCall } from "../../replica/peers/peer-call.ts";
 import type { ErasureRow } from "../../replica/shared/erasure-rows.ts";
 import type { KeyRequests } from "../requests.ts";
 import { OldBackups } from "./backups.ts";

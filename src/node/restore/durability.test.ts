@@ -12,7 +12,7 @@ import {
 } from "../../platform/testing/durability.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../platform/testing/memory-objects.ts";
-import { folders, isUsed } from "../../replica/api/data-directory.ts";
+import { folders, isUsed } from "../../replica/files/data-directory.ts";
 import { smallOptions } from "../testing/harness.ts";
 import { exportRdb } from "./export.ts";
 import { NewDirectory, requireVacant } from "./new-directory.ts";

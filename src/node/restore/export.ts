@@ -18,7 +18,7 @@ import { labels } from "../../base/labels.ts";
 import type { Disk } from "../../base/ports.ts";
 import { erasedLater } from "../../key-management/erasure/restored.ts";
 import { ScratchDisk } from "../../platform/disk/scratch.ts";
-import { folders } from "../../replica/api/data-directory.ts";
+import { folders } from "../../replica/files/data-directory.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import type { Dialect } from "../../state/commands/rdb/timed-hash.ts";
 import { IndexCatalog } from "../../state/search/schema/catalog.ts";

@@ -16,7 +16,7 @@ import {
   isStandby,
   markUsed,
   ofVolumes,
-} from "../../replica/api/data-directory.ts";
+} from "../../replica/files/data-directory.ts";
 import { type DirectoryLock, lockDirectory } from "../directory-lock.ts";
 
 export const markerOf = (path: string): string => `${path}/${folders.restoring}`;

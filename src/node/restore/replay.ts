@@ -30,7 +30,7 @@ import type { Base } from "../../formats/backup/content.ts";
 import type { ShippedEntry } from "../../formats/backup/entries.ts";
 import { keyChangeIn, type Skip } from "../../formats/codec/key-change.ts";
 import { epochMax } from "../../formats/codec/registration.ts";
-import { folders, keyringGroup } from "../../replica/api/data-directory.ts";
+import { folders, keyringGroup } from "../../replica/files/data-directory.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { resumeAtStore } from "../../replica/resume.ts";

@@ -14,7 +14,7 @@ import { checkSignal, orCorruption } from "../../backup/read/source.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
 import { newHistoryId } from "../../control/document.ts";
-import { folders, keyringGroup } from "../../replica/api/data-directory.ts";
+import { folders, keyringGroup } from "../../replica/files/data-directory.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import type { PolicyTexts } from "../../replica/policies.ts";
 import type { Replica } from "../../replica/replica.ts";

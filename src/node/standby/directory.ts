@@ -9,7 +9,7 @@ import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
 import type { Point } from "../../formats/backup/content.ts";
 import type { TimelineName } from "../../formats/backup/names.ts";
-import { folders, isStandby, markUsed, ofVolumes } from "../../replica/api/data-directory.ts";
+import { folders, isStandby, markUsed, ofVolumes } from "../../replica/files/data-directory.ts";
 import { type DirectoryLock, lockDirectory } from "../directory-lock.ts";
 import {
   markerOf,

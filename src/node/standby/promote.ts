@@ -17,7 +17,7 @@ import { type OpenedRecord, type TimelineReader, Timelines } from "../../backup/
 import { pollMs, watchMs } from "../../backup/write/old-timelines.ts";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
-import { isStandby, isUsed, keyringGroup } from "../../replica/api/data-directory.ts";
+import { isStandby, isUsed, keyringGroup } from "../../replica/files/data-directory.ts";
 import type { NodeSystem } from "../../replica/node-context.ts";
 import { clockStepMsMax } from "../../replica/propose/clock-vote.ts";
 import { removeTree } from "../restore/new-directory.ts";

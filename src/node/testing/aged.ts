@@ -4,7 +4,7 @@
  */
 import { removeFolder } from "../../cluster/repair/snapshot/send.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
-import { keyringGroup } from "../../replica/api/data-directory.ts";
+import { keyringGroup } from "../../replica/files/data-directory.ts";
 import { createSegmentLog } from "../../storage/log/segments/create.ts";
 import type { ManifestWriter } from "../../storage/store/segments/state/manifest-writer.ts";
 import type { StoreState } from "../../storage/store/segments/state/store-state.ts";

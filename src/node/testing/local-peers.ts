@@ -8,9 +8,9 @@ import type { RetryPorts } from "../../base/retry.ts";
 import { abortable } from "../../base/timeout.ts";
 import { systemClock } from "../../platform/process/clock.ts";
 import { systemScheduler } from "../../platform/process/scheduler.ts";
-import type { PeerCall } from "../../replica/api/peer-call.ts";
-import type { LocalPeer, PeerAddress, SentRequest } from "../../replica/api/peer-network.ts";
-import { Peers } from "../../replica/api/peers.ts";
+import type { PeerCall } from "../../replica/peers/peer-call.ts";
+import type { LocalPeer, PeerAddress, SentRequest } from "../../replica/peers/peer-network.ts";
+import { Peers } from "../../replica/peers/peers.ts";
 
 export class LocalPeers {
   /** By `peerAddress`. */

@@ -14,7 +14,7 @@ import type { KnownPosition } from "../../control/positions.ts";
 import { openKeks } from "../../crypto/kek/kek-set.ts";
 import type { Keystore } from "../../crypto/keystore.ts";
 import type { Primitives } from "../../platform/crypto/primitives.ts";
-import { type GroupPlace, keyringGroup } from "../../replica/api/data-directory.ts";
+import { type GroupPlace, keyringGroup } from "../../replica/files/data-directory.ts";
 import { StorageKeyProvider } from "../../replica/keystate/storage-keys.ts";
 import { recoverLog } from "../../storage/log/segments/recover.ts";
 import { readState } from "../../storage/store/segments/format/manifest.ts";

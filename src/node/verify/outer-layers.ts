@@ -11,7 +11,7 @@ import { type Kek, moveToKeystore, unwrapAll } from "../../control/deks.ts";
 import { Keystore } from "../../crypto/keystore.ts";
 import { readHeaderBlock } from "../../formats/files/header.ts";
 import { loadPrimitives, type XtsKey } from "../../platform/crypto/primitives.ts";
-import { keyringGroup } from "../../replica/api/data-directory.ts";
+import { keyringGroup } from "../../replica/files/data-directory.ts";
 import { parseName, segmentPath } from "../../storage/store/segments/format/file-names.ts";
 import { decodeSegmentHeader } from "../../storage/store/segments/format/header.ts";
 import { hintPosition } from "../../storage/store/segments/format/hint.ts";

@@ -5,8 +5,8 @@
 import type { LogIndex } from "../../base/brand.ts";
 import type { Position } from "../../control/positions.ts";
 import { type ClusterLog, type Member, otherLeader } from "../../storage/log/cluster-log.ts";
-import { definePeerCall } from "./peer-call.ts";
-import type { Peers } from "./peers.ts";
+import { definePeerCall } from "../peers/peer-call.ts";
+import type { Peers } from "../peers/peers.ts";
 import type { PositionReport } from "./recovery-api.ts";
 
 export interface PositionSource {

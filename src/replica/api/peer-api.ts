@@ -15,11 +15,11 @@ import type {
   LivenessKeys,
   Member,
 } from "../../storage/log/cluster-log.ts";
+import type { PeerKeys } from "../peers/peer-network.ts";
+import type { Peers } from "../peers/peers.ts";
 import type { NodeStatus } from "./api.ts";
 import type { Comparison, Examination } from "./doctor-api.ts";
 import type { LocalMachine, Machines } from "./machine-api.ts";
-import type { PeerKeys } from "./peer-network.ts";
-import type { Peers } from "./peers.ts";
 import type { PositionReport, RecoveryProgress, RecoveryRequest } from "./recovery-api.ts";
 
 /** The records in the shared storage that this node can trust. See `cluster/groups/trust.ts`. */

@@ -16,7 +16,7 @@ import type { Clock } from "../../base/ports.ts";
 import { isSystemError } from "../../platform/disk/path-errors.ts";
 import { GrpcError } from "../../platform/net/grpc.ts";
 import { placeOf } from "../../platform/process/stack.ts";
-import { AlarmFile } from "../api/alarm-file.ts";
+import { AlarmFile } from "../files/alarm-file.ts";
 
 /** Alarms that the audit log also records. */
 const audited: Partial<Record<AlarmEvent, Pick<AuditEvent, "event" | "what">>> = {

@@ -14,7 +14,7 @@ import {
   type StoreFile,
 } from "../../storage/store/segments/recovery/list-files.ts";
 import type { SegmentStore } from "../../storage/store/segments/store.ts";
-import { folders } from "../api/data-directory.ts";
+import { folders } from "../files/data-directory.ts";
 
 interface UsageSource {
   readonly store: SegmentStore;

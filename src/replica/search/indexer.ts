@@ -17,7 +17,7 @@ import { IndexCatalog } from "../../state/search/schema/catalog.ts";
 import { Schema } from "../../state/search/schema/schema.ts";
 import type { VectorKernels } from "../../state/search/vectors/kernels.ts";
 import { type Activity, workKind } from "../api/activity.ts";
-import type { ActivityFile, Crash } from "../api/activity-file.ts";
+import type { ActivityFile, Crash } from "../files/activity-file.ts";
 import { DefinitionMemory } from "./definition-memory.ts";
 import { FairQueue } from "./fair-queue.ts";
 import { type DeferredKeys, LocalIndex, noteUnits, passLength } from "./local-index.ts";

@@ -7,7 +7,7 @@
 import { StrongroomError } from "../../base/errors.ts";
 import type { SearchIndex } from "../../state/search/index/search-index.ts";
 import { nameTag, workKind } from "../api/activity.ts";
-import { type Crash, latestOf } from "../api/activity-file.ts";
+import { type Crash, latestOf } from "../files/activity-file.ts";
 import type { LocalIndex } from "./local-index.ts";
 
 export const indexingJob = "search-indexing";

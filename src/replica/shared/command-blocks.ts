@@ -20,8 +20,8 @@ import { codeToSpec } from "../../state/commands/table.ts";
 import type { RowChange, StoredRows } from "../../state/keyspace/stored-rows.ts";
 import { blockRowName, blockRows, liftedRow } from "../../stored-settings/blocked-commands.ts";
 import { type CommandIdentity, commandId, isOfClient, nameTag } from "../api/activity.ts";
-import type { ActivityFile } from "../api/activity-file.ts";
 import { ownUser, userTag } from "../api/user-tag.ts";
+import type { ActivityFile } from "../files/activity-file.ts";
 import { writeRows } from "../propose/own-write.ts";
 import type { Proposer } from "../propose/proposer.ts";
 

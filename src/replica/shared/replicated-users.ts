@@ -7,8 +7,8 @@
 import { userRules } from "../../state/commands/server/user-rules.ts";
 import type { RowChange, StoredRows } from "../../state/keyspace/stored-rows.ts";
 import type { SharedUsers } from "../../stored-settings/rows.ts";
-import { definePeerCall } from "../api/peer-call.ts";
 import type { StateView } from "../api/replica-state.ts";
+import { definePeerCall } from "../peers/peer-call.ts";
 import { writeRows } from "../propose/own-write.ts";
 import type { Proposer } from "../propose/proposer.ts";
 

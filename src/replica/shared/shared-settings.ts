@@ -9,9 +9,9 @@ import { encodingLimits } from "../../state/commands/server/encoding-limits.ts";
 import type { Databases } from "../../state/keyspace/databases.ts";
 import { type LimitName, limitNames } from "../../state/keyspace/encoding-limits.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
-import { definePeerCall } from "../api/peer-call.ts";
 import type { StateView } from "../api/replica-state.ts";
 import type { SharedSettings } from "../api/settings-api.ts";
+import { definePeerCall } from "../peers/peer-call.ts";
 import { writeOwn } from "../propose/own-write.ts";
 import type { Proposer } from "../propose/proposer.ts";
 

@@ -10,7 +10,7 @@ import { StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
 import { stateFolderOf, stateFolders, whereStateUsable } from "../../node/state-directory.ts";
 import { isSystemError, whereUsable } from "../../platform/disk/path-errors.ts";
-import { isStandby } from "../../replica/api/data-directory.ts";
+import { isStandby } from "../../replica/files/data-directory.ts";
 import {
   type ClientPort,
   type FoundRunFile,

@@ -13,8 +13,8 @@ import { AdminService, type GetStatusResponse } from "../../proto/strongroom/adm
 import { QueueSchema } from "../../proto/strongroom/admin/v1/queues_pb.ts";
 import type { RewriteInfo } from "../../replica/api/key-api.ts";
 import type { ClusterMembership } from "../../replica/api/peer-api.ts";
-import { definePeerCall, longCallMsMax } from "../../replica/api/peer-call.ts";
-import type { PeerAddress } from "../../replica/api/peer-network.ts";
+import { definePeerCall, longCallMsMax } from "../../replica/peers/peer-call.ts";
+import type { PeerAddress } from "../../replica/peers/peer-network.ts";
 import { toPlain } from "./convert.ts";
 import { errorFromWire, wireError } from "./errors.ts";
 import { groupHeader } from "./find.ts";

@@ -12,7 +12,7 @@ import { corruptValue } from "../../node/testing/corruption.ts";
 import { fresh, openTestNode, type TestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { pause, until } from "../../platform/testing/wait.ts";
-import type { PeerNetwork } from "../../replica/api/peer-network.ts";
+import type { PeerNetwork } from "../../replica/peers/peer-network.ts";
 import { commands } from "../../state/commands/table.ts";
 import { StateMachine } from "../../state/machine/machine.ts";
 import type { Connection } from "../redis/connection/connection.ts";

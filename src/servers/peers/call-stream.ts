@@ -4,7 +4,7 @@
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
-import type { LocalPeer, SentRequest } from "../../replica/api/peer-network.ts";
+import type { LocalPeer, SentRequest } from "../../replica/peers/peer-network.ts";
 import type { PeerLink } from "./link.ts";
 import { type Service, serviceNumbers } from "./services.ts";
 

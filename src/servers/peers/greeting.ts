@@ -6,7 +6,7 @@
  */
 import { StrongroomError } from "../../base/errors.ts";
 import { protocolVersion as version } from "../../base/protocol.ts";
-import type { Caller } from "../../replica/api/peer-network.ts";
+import type { Caller } from "../../replica/peers/peer-network.ts";
 
 interface Greeting {
   readonly version: number;

@@ -12,7 +12,7 @@ import { afterEach, expect, test } from "vitest";
 import type { LogIndex } from "../../base/brand.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import { pause, until } from "../../platform/testing/wait.ts";
-import type { Caller, GroupKeys, LocalPeer, PeerKeys } from "../../replica/api/peer-network.ts";
+import type { Caller, GroupKeys, LocalPeer, PeerKeys } from "../../replica/peers/peer-network.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 import { decodeError } from "./errors.ts";
 import { frameTypes } from "./frames.ts";

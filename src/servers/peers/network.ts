@@ -17,7 +17,7 @@ import type {
   PeerNetwork,
   SentRequest,
   SnapshotNeed,
-} from "../../replica/api/peer-network.ts";
+} from "../../replica/peers/peer-network.ts";
 import { callService, sendRequest } from "./call-stream.ts";
 import { checkGreeting } from "./greeting.ts";
 import { type LinkServer, PeerLink } from "./link.ts";

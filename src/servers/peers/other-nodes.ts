@@ -9,8 +9,8 @@ import { withTimeout } from "../../base/timeout.ts";
 import { waitUntil } from "../../base/wait-until.ts";
 import { keepAliveTime, systemScheduler } from "../../platform/process/scheduler.ts";
 import type { ClusterView } from "../../replica/api/peer-api.ts";
-import type { PeerCall } from "../../replica/api/peer-call.ts";
-import type { Peers } from "../../replica/api/peers.ts";
+import type { PeerCall } from "../../replica/peers/peer-call.ts";
+import type { Peers } from "../../replica/peers/peers.ts";
 import { liveOthers, type Member } from "../../storage/log/cluster-log.ts";
 import type { Answers, OtherNodes } from "../redis/cluster-api.ts";
 

@@ -8,7 +8,7 @@ import { connect, type TLSSocket } from "node:tls";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { withTimeout } from "../../base/timeout.ts";
 import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
-import type { Caller } from "../../replica/api/peer-network.ts";
+import type { Caller } from "../../replica/peers/peer-network.ts";
 import { frameTypes } from "./frames.ts";
 import { encodeGreeting } from "./greeting.ts";
 import { PeerLink } from "./link.ts";

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
 import { keyAgeMsMax } from "../../platform/net/tls-policy.ts";
 import { until } from "../../platform/testing/wait.ts";
-import type { GroupKeys } from "../../replica/api/peer-network.ts";
+import type { GroupKeys } from "../../replica/peers/peer-network.ts";
 import { sendRequest } from "./call-stream.ts";
 import type { PeerLink } from "./link.ts";
 import type { LinkSocket } from "./link-socket.ts";

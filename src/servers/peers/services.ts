@@ -1,6 +1,6 @@
 /**
  * The kinds of streams that a node accepts from other nodes. A number never changes its meaning. A
- * request with a single reply needs no new service: see `replica/api/peer-call.ts`.
+ * request with a single reply needs no new service: see `replica/peers/peer-call.ts`.
  * @module
  */
 import type { PeerStream, StreamEvents } from "./stream.ts";

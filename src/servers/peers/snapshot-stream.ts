@@ -5,7 +5,7 @@
 import { StrongroomError } from "../../base/errors.ts";
 import { withTimeout } from "../../base/timeout.ts";
 import { systemScheduler } from "../../platform/process/scheduler.ts";
-import type { HeldFiles, SnapshotNeed, SnapshotSource } from "../../replica/api/peer-network.ts";
+import type { HeldFiles, SnapshotNeed, SnapshotSource } from "../../replica/peers/peer-network.ts";
 import type { PeerLink } from "./link.ts";
 import { type Service, serviceNumbers } from "./services.ts";
 

@@ -6,9 +6,9 @@
 
 import type { StrongroomError } from "../../base/errors.ts";
 import type { ClusterView } from "../../replica/api/peer-api.ts";
-import type { PeerCall } from "../../replica/api/peer-call.ts";
 import type { SentScript } from "../../replica/api/sent-scripts.ts";
 import type { WatchMark, WatchState } from "../../replica/api/watch-api.ts";
+import type { PeerCall } from "../../replica/peers/peer-call.ts";
 import type { Member } from "../../storage/log/cluster-log.ts";
 
 /** Describes how the reads of a caching client are tracked. See CLIENT TRACKING. */

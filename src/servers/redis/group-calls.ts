@@ -7,7 +7,7 @@
  * @module
  */
 
-import { definePeerCall, type PeerCall } from "../../replica/api/peer-call.ts";
+import { definePeerCall, type PeerCall } from "../../replica/peers/peer-call.ts";
 import { Args } from "../../state/commands/args.ts";
 import { CommandError } from "../../state/keyspace/errors.ts";
 import type { Answers } from "./cluster-api.ts";

@@ -4,9 +4,9 @@
 import { expect, test } from "vitest";
 import { LocalPeers } from "../../../node/testing/local-peers.ts";
 import { systemScheduler } from "../../../platform/process/scheduler.ts";
-import type { PeerCall } from "../../../replica/api/peer-call.ts";
-import type { LocalPeer } from "../../../replica/api/peer-network.ts";
-import type { Peers, Topology } from "../../../replica/api/peers.ts";
+import type { PeerCall } from "../../../replica/peers/peer-call.ts";
+import type { LocalPeer } from "../../../replica/peers/peer-network.ts";
+import type { Peers, Topology } from "../../../replica/peers/peers.ts";
 import type { MovedKey } from "../../../state/commands/server/moved-keys.ts";
 import { type OutgoingMigration, SlotState } from "../../../state/keyspace/slots/state.ts";
 import type { RowChange } from "../../../state/keyspace/stored-rows.ts";

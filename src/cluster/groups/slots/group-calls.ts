@@ -9,8 +9,8 @@ import { isStrongroomError, StrongroomError } from "../../../base/errors.ts";
 import type { Scheduler } from "../../../base/ports.ts";
 import { difference, formatSlots, parseSlots } from "../../../base/slots.ts";
 import { waitUntil } from "../../../base/wait-until.ts";
-import { definePeerCall, type PeerCall } from "../../../replica/api/peer-call.ts";
-import type { Peers } from "../../../replica/api/peers.ts";
+import { definePeerCall, type PeerCall } from "../../../replica/peers/peer-call.ts";
+import type { Peers } from "../../../replica/peers/peers.ts";
 import { statusCall } from "../../../replica/status.ts";
 import type { MovedKey } from "../../../state/commands/server/moved-keys.ts";
 import {

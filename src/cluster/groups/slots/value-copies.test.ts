@@ -14,7 +14,7 @@ import { chooser } from "../../../platform/testing/chooser.ts";
 import { MemoryDisk } from "../../../platform/testing/memory-disk.ts";
 import { sized } from "../../../platform/testing/sized.ts";
 import { pause } from "../../../platform/testing/wait.ts";
-import { encodeMessage } from "../../../replica/api/peer-message.ts";
+import { encodeMessage } from "../../../replica/peers/peer-message.ts";
 import type { Replica } from "../../../replica/replica.ts";
 import { closeAll } from "../../testing/nodes.ts";
 import type { GroupCalls } from "./group-calls.ts";

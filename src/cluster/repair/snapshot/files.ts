@@ -9,7 +9,7 @@
 import type { Disk, Scheduler } from "../../../base/ports.ts";
 import { blockBytes } from "../../../formats/files/framing.ts";
 import type { Primitives } from "../../../platform/crypto/primitives.ts";
-import { folders } from "../../../replica/api/data-directory.ts";
+import { folders } from "../../../replica/files/data-directory.ts";
 
 export interface FilePorts {
   readonly disk: Disk;

@@ -15,7 +15,7 @@ import { equalBytes } from "../../../base/bytes.ts";
 import { isStrongroomError, StrongroomError } from "../../../base/errors.ts";
 import type { DiskFile } from "../../../base/ports.ts";
 import type { Position } from "../../../control/positions.ts";
-import { folders, markIncoming } from "../../../replica/api/data-directory.ts";
+import { folders, markIncoming } from "../../../replica/files/data-directory.ts";
 import { parseName } from "../../../storage/store/segments/format/file-names.ts";
 import type { KeySource } from "../../../storage/store/segments/format/segment-keys.ts";
 import { requireChecksums } from "../../../storage/store/segments/recovery/verified-copy.ts";

@@ -12,8 +12,8 @@ import { StrongroomError } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/ports.ts";
 import { isDiskFull } from "../../../formats/files/batch-file.ts";
 import { pathError } from "../../../platform/disk/path-errors.ts";
-import { folders } from "../../../replica/api/data-directory.ts";
-import type { HeldFiles, SnapshotNeed } from "../../../replica/api/peer-network.ts";
+import { folders } from "../../../replica/files/data-directory.ts";
+import type { HeldFiles, SnapshotNeed } from "../../../replica/peers/peer-network.ts";
 import type { Replica } from "../../../replica/replica.ts";
 import { manifestName, parseName } from "../../../storage/store/segments/format/file-names.ts";
 import {

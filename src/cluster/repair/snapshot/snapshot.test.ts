@@ -12,7 +12,7 @@ import { interceptCall } from "../../../node/testing/local-peers.ts";
 import { loadPrimitives } from "../../../platform/crypto/primitives.ts";
 import type { MemoryDisk } from "../../../platform/testing/memory-disk.ts";
 import { until } from "../../../platform/testing/wait.ts";
-import type { PeerNetwork } from "../../../replica/api/peer-network.ts";
+import type { PeerNetwork } from "../../../replica/peers/peer-network.ts";
 import type { LocalMember } from "../../../storage/log/cluster-log.ts";
 import { registerWriterCall } from "../../storage-registration.ts";
 import { closeAll, hashOf, inStep, leaderOf, TestCluster } from "../../testing/nodes.ts";

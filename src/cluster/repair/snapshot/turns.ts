@@ -19,9 +19,9 @@
 
 import { isStrongroomError, StrongroomError } from "../../../base/errors.ts";
 import { TurnQueue } from "../../../base/turn-queue.ts";
-import { folders } from "../../../replica/api/data-directory.ts";
-import { definePeerCall } from "../../../replica/api/peer-call.ts";
+import { folders } from "../../../replica/files/data-directory.ts";
 import type { NodeSystem } from "../../../replica/node-context.ts";
+import { definePeerCall } from "../../../replica/peers/peer-call.ts";
 import type { Replica } from "../../../replica/replica.ts";
 import type { Member } from "../../../storage/log/cluster-log.ts";
 import { receivedName } from "./files.ts";

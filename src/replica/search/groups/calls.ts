@@ -2,7 +2,7 @@
  * The peer calls with which a search command reaches the leader of each group.
  * @module
  */
-import { definePeerCall, longCallMsMax } from "../../api/peer-call.ts";
+import { definePeerCall, longCallMsMax } from "../../peers/peer-call.ts";
 import type { LocalGroup } from "./local-group.ts";
 import type { CatalogRows, GroupCommand } from "./messages.ts";
 

@@ -16,9 +16,9 @@ import type { Round } from "../../../state/search/api.ts";
 import { PartTooLarge } from "../../../state/search/query/parts.ts";
 import { IndexCatalog } from "../../../state/search/schema/catalog.ts";
 import type { ClusterGroups } from "../../../storage/log/cluster-groups.ts";
-import type { PeerCall } from "../../api/peer-call.ts";
-import type { Peers } from "../../api/peers.ts";
 import type { StateView } from "../../api/replica-state.ts";
+import type { PeerCall } from "../../peers/peer-call.ts";
+import type { Peers } from "../../peers/peers.ts";
 import {
   adoptCall,
   changeCall,

@@ -10,7 +10,7 @@ import { isStrongroomError, StrongroomError } from "../../../base/errors.ts";
 import { isPublicKey } from "../../../crypto/signature.ts";
 import type { AuditService } from "../../../proto/strongroom/admin/v1/audit_pb.ts";
 import { allNodesOf } from "../../../replica/api/all-nodes.ts";
-import { definePeerCall, type PeerCall } from "../../../replica/api/peer-call.ts";
+import { definePeerCall, type PeerCall } from "../../../replica/peers/peer-call.ts";
 import { isAuditRule, selects } from "../../../state/acl/audit-rules.ts";
 import { NamePattern } from "../../../state/acl/patterns.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";

@@ -21,8 +21,8 @@ import {
   ScrubStatusSchema,
 } from "../../../proto/strongroom/admin/v1/admin_pb.ts";
 import type { ClusterMembership } from "../../../replica/api/peer-api.ts";
-import { definePeerCall } from "../../../replica/api/peer-call.ts";
 import type { CommandMetrics, NodeMetrics } from "../../../replica/metrics.ts";
+import { definePeerCall } from "../../../replica/peers/peer-call.ts";
 import { liveOthers } from "../../../storage/log/cluster-log.ts";
 import type { AdminBackend } from "../backend.ts";
 import type { EtcdReport } from "../client.ts";

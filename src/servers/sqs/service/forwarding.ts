@@ -4,9 +4,9 @@
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../../base/errors.ts";
-import { definePeerCall } from "../../../replica/api/peer-call.ts";
-import type { Peers } from "../../../replica/api/peers.ts";
 import type { QueueOperations } from "../../../replica/api/queue-api.ts";
+import { definePeerCall } from "../../../replica/peers/peer-call.ts";
+import type { Peers } from "../../../replica/peers/peers.ts";
 import { Exchange, type SqsAttempt, type SqsReply } from "../protocol/http.ts";
 
 /** The group that owns all queues. */

@@ -19,7 +19,7 @@ import {
 } from "../../base/ports.ts";
 import { isSystemError } from "../../platform/disk/path-errors.ts";
 import { outOfMemoryKills } from "../../platform/process/memory.ts";
-import { type Activity, workKind } from "./activity.ts";
+import { type Activity, workKind } from "../api/activity.ts";
 
 const causes = ["watchdog", "memory", "signal", "exception"] as const;
 
