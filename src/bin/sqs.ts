@@ -4,7 +4,6 @@
  */
 
 import type { Audit } from "../audit/event.ts";
-import type { Settings } from "../cli/settings/resolve.ts";
 import type { StrongroomNode } from "../node/open.ts";
 import { NodeDisk } from "../platform/disk/disk.ts";
 import type { PortCertificates } from "../platform/net/port-certificates.ts";
@@ -12,6 +11,7 @@ import { memoryBytes } from "../platform/process/memory.ts";
 import { nodeHost } from "../servers/net/host.ts";
 import { SqsListener } from "../servers/net/sqs-listener.ts";
 import { SqsService } from "../servers/sqs/service/service.ts";
+import type { Settings } from "../setup/resolve.ts";
 
 interface SqsParts {
   readonly node: StrongroomNode;

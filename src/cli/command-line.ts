@@ -7,10 +7,10 @@
 import { isService } from "../platform/process/systemd.ts";
 import type { Setting } from "../settings/spec.ts";
 import { findSetting } from "../settings/table.ts";
+import { type FileEntry, textOf } from "../setup/file.ts";
 import type { Options } from "./admin/target.ts";
 import type { CliContext } from "./context.ts";
 import { givenFlags } from "./flags.ts";
-import { type FileEntry, textOf } from "./settings/file.ts";
 
 interface Origin {
   readonly options: Options;

@@ -5,8 +5,9 @@
  */
 import { join, resolve } from "node:path";
 import type { Readable, Writable } from "node:stream";
-import type { Clock, Disk, Random, Volumes } from "../base/ports.ts";
+import type { Random } from "../base/ports.ts";
 import type { Container } from "../platform/process/container.ts";
+import type { SetupContext } from "../setup/context.ts";
 import { isInMemory } from "./image/layout.ts";
 
 /** The standard streams, for a command that is interactive or prints bytes. */
@@ -16,11 +17,8 @@ export interface Streams {
   readonly error: Writable;
 }
 
-export interface CliContext {
-  readonly disk: Disk;
-  readonly volumes: Volumes;
+export interface CliContext extends SetupContext {
   readonly random: Random;
-  readonly clock: Clock;
   /** Writes a line to standard output. */
   out(line: string): void;
   /** Writes a line to standard error. */
@@ -28,7 +26,6 @@ export interface CliContext {
   /** Writes raw text to standard error. Only set if that is a terminal. */
   readonly redraw?: (text: string) => void;
   readonly streams?: () => Streams;
-  readonly environment: Record<string, string | undefined>;
   /** The user's home directory, which contains the default key file. Empty if there is none. */
   readonly home: string;
   /** The root of the clone that the program runs from. Absent for an installed program. */

@@ -8,10 +8,10 @@ import type { Command, Option } from "commander";
 import { givenPath } from "../platform/process/given-path.ts";
 import { environmentName } from "../settings/spec.ts";
 import { findSetting } from "../settings/table.ts";
+import { checkNearMisses } from "../setup/environment.ts";
+import { invalid, isPathName, parseSetting } from "../setup/parse.ts";
 import type { CliContext } from "./context.ts";
 import { collect, SettingFlag } from "./flags.ts";
-import { checkNearMisses } from "./settings/environment.ts";
-import { invalid, isPathName, parseSetting } from "./settings/parse.ts";
 
 /** The arguments that are data, so that they may be empty. */
 const dataArguments = ["command", "key", "keys"];

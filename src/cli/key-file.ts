@@ -11,8 +11,8 @@ import type { Disk, Random } from "../base/ports.ts";
 import { requireNeverUsed } from "../node/known-database.ts";
 import { whereUsable } from "../platform/disk/path-errors.ts";
 import { foreignNames, holdsData } from "../replica/files/data-directory.ts";
+import { isInside } from "../setup/paths.ts";
 import { type CliContext, isDisposable } from "./context.ts";
-import { isInside } from "./paths.ts";
 
 const kekBytes = 32;
 const reasons: Readonly<Record<string, string>> = {

@@ -14,8 +14,8 @@ import {
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { checkSettings } from "../../src/cli/settings/check.ts";
-import { quoted } from "../../src/cli/settings/file.ts";
-import { resolveSettings } from "../../src/cli/settings/resolve.ts";
+import { quoted } from "../../src/setup/file.ts";
+import { resolveSettings } from "../../src/setup/resolve.ts";
 import { peerPrograms, startPeer } from "../support/peers.ts";
 import { Client } from "../support/resp.ts";
 import { Server, temporaryFolder } from "../support/server.ts";

@@ -23,6 +23,7 @@ const orders: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["redis-replicas"],
     ["node"],
     ["servers"],
+    ["setup"],
     ["cli", "library"],
     ["bin", "index.ts"],
   ],
@@ -148,6 +149,7 @@ export function importsFeature(from: string, to: string): boolean {
 /** True if one module may import another one. Both paths start at the repository's root. */
 export function mayImport(from: string, to: string): boolean {
   if (isIn(from, core) && isIn(to, ["resp"])) return false;
+  if (isIn(from, ["index.ts"]) && isIn(to, ["cli"])) return false;
   return orderedFoldersOf(from)
     .filter((folder) => to.startsWith(`${folder}/`))
     .every((folder) => {
@@ -163,7 +165,7 @@ function isIn(path: string, places: readonly string[]): boolean {
 }
 
 const nodeFolders = ["replica", "key-management", "cluster", "backup", "redis-replicas", "node"];
-const programFolders = ["index.ts", "cli", "bin"];
+const programFolders = ["setup", "index.ts", "cli", "bin"];
 
 /** Folders that may use Node's sockets, processes and timers directly. */
 const foldersWithIo = [

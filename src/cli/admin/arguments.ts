@@ -4,7 +4,7 @@
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
-import { parseSetting } from "../settings/parse.ts";
+import { parseSetting } from "../../setup/parse.ts";
 
 const keyIdMax = 0xffff_ffff;
 

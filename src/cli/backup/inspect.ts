@@ -14,9 +14,9 @@ import { printable } from "../../backup/read/timeline.ts";
 import { type Verified, verifyTimeline } from "../../backup/read/verify.ts";
 import { StrongroomError } from "../../base/errors.ts";
 import type { TimelineName } from "../../formats/backup/names.ts";
+import { parseTime } from "../../setup/time.ts";
 import { renderBytes, renderTable, renderVerdict } from "../table.ts";
 import { listOf, type Session } from "./session.ts";
-import { parseTime } from "./time.ts";
 
 /** Only the newest matches are printed. */
 const findingsMax = 1000;

@@ -9,6 +9,7 @@ import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { takeVariable } from "../../platform/process/variables.ts";
 import { blockingFiles } from "../../platform/volumes/file-calls.ts";
 import type * as proto from "../../proto/strongroom/admin/v1/past_pb.ts";
+import { parseTime } from "../../setup/time.ts";
 import { indexOf } from "../admin/arguments.ts";
 import { print, renderTime } from "../admin/print.ts";
 import { stepsOf } from "../admin/progress.ts";
@@ -18,7 +19,6 @@ import type { CliContext } from "../context.ts";
 import { readPassword } from "../files.ts";
 import { collect } from "../flags.ts";
 import type { StopRequest } from "../serve/stop.ts";
-import { parseTime } from "./time.ts";
 
 interface Cli {
   readonly context: CliContext;

@@ -1,6 +1,6 @@
 // Goal: a restore says where each policy of the new database comes from.
 import { expect, test } from "vitest";
-import { resolveSettings } from "../settings/resolve.ts";
+import { resolveSettings } from "../../setup/resolve.ts";
 import { policyLines, shownPolicies } from "./policies.ts";
 
 function linesFor(flags: Record<string, string>, inherited: Parameters<typeof shownPolicies>[1]) {

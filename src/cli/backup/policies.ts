@@ -4,7 +4,7 @@
  */
 import { formatDuration } from "../../base/duration.ts";
 import type { PolicyTexts } from "../../replica/policies.ts";
-import type { Settings } from "../settings/resolve.ts";
+import type { Settings } from "../../setup/resolve.ts";
 
 interface ShownPolicy {
   readonly name: keyof PolicyTexts;

@@ -5,12 +5,12 @@
  */
 import type { Command } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
+import { parseTime } from "../../setup/time.ts";
 import { longChange } from "../admin/call.ts";
 import { addGroupTarget, inGroups } from "../admin/groups.ts";
 import { print, renderTime } from "../admin/print.ts";
 import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
-import { parseTime } from "./time.ts";
 
 const examples = `
 The node first takes a base backup. It keeps the last base backup before the given time, because

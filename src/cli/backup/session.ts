@@ -13,6 +13,7 @@ import { loadPrimitives } from "../../platform/crypto/primitives.ts";
 import { readOnly } from "../../platform/objects/objects.ts";
 import { openObjectStore } from "../../platform/objects/open.ts";
 import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
+import type { Settings } from "../../setup/resolve.ts";
 import { print } from "../admin/print.ts";
 import { stepsOf } from "../admin/progress.ts";
 import type { Options } from "../admin/target.ts";
@@ -21,7 +22,6 @@ import type { StopRequest } from "../serve/stop.ts";
 import { bucketOptionsOf } from "../settings/bucket.ts";
 import { drillStandbySettings } from "../settings/drill.ts";
 import { settingsOf } from "../settings/read.ts";
-import type { Settings } from "../settings/resolve.ts";
 import { keksOf } from "../verify/command.ts";
 
 interface Invoked {

@@ -9,13 +9,13 @@ import { type Command, Option } from "commander";
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { positionAt } from "../../control/positions.ts";
 import type { RecoveryNode, RecoveryProgress } from "../../replica/api/recovery-api.ts";
+import type { FileEntry } from "../../setup/file.ts";
 import { print } from "../admin/print.ts";
 import { addUrlFlags, clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 import { addSettingFlags, givenFlags } from "../flags.ts";
 import type { Start } from "../machine/request.ts";
 import type { StopRequest } from "../serve/stop.ts";
-import type { FileEntry } from "../settings/file.ts";
 import { renderTable } from "../table.ts";
 import { addHomeFlags, closeNamedHome, type HomeParts, homeAccess } from "./home.ts";
 

@@ -6,13 +6,13 @@
 import { type Command, Option } from "commander";
 import { StrongroomError } from "../../base/errors.ts";
 import type { Position } from "../../control/positions.ts";
+import type { Settings } from "../../setup/resolve.ts";
 import type { ClosedLog } from "../../storage/log/etcd/close.ts";
 import { print } from "../admin/print.ts";
 import type { Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
 import { addSettingFlags } from "../flags.ts";
 import { settingsOf } from "../settings/read.ts";
-import type { Settings } from "../settings/resolve.ts";
 import { keksOf } from "../verify/command.ts";
 import type { HomeParts } from "./home.ts";
 

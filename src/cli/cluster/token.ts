@@ -6,13 +6,13 @@
 import type { Command } from "commander";
 import type { AdminClient } from "../../servers/admin/client.ts";
 import { settingsInToken } from "../../servers/admin/join-token.ts";
+import type { FileEntry } from "../../setup/file.ts";
+import type { Settings } from "../../setup/resolve.ts";
 import { addGroupTarget, inGroups } from "../admin/groups.ts";
 import { print } from "../admin/print.ts";
 import { clientOf, type Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
-import type { FileEntry } from "../settings/file.ts";
 import { type SettingsContext, settingsOf } from "../settings/read.ts";
-import type { Settings } from "../settings/resolve.ts";
 
 /** The token of the group that the client is connected to. @throws CLUSTER_NONE. */
 export async function tokenOf(client: AdminClient): Promise<string> {

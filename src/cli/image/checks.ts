@@ -9,11 +9,11 @@ import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import { shownPath } from "../../crypto/kek/shown-path.ts";
 import { isSystemError } from "../../platform/disk/path-errors.ts";
 import type { Container, ForeignDirectory } from "../../platform/process/container.ts";
+import { hasPassword, type Settings } from "../../setup/resolve.ts";
+import { isOnNetwork, keyFileOf } from "../../setup/risks.ts";
 import type { CliContext } from "../context.ts";
 import { defaultKeyPath } from "../key-file.ts";
 import { redisFilePaths } from "../serve/redis-files.ts";
-import { isOnNetwork, keyFileOf } from "../serve/risks.ts";
-import { hasPassword, type Settings } from "../settings/resolve.ts";
 import {
   bitnamiVolumes,
   endsWithContainer,

@@ -13,7 +13,7 @@ import type { BlockingFiles, Disk } from "../../base/ports.ts";
 import { isSystemError } from "../../platform/disk/path-errors.ts";
 import type { Container, Mount } from "../../platform/process/container.ts";
 import { holdsData, isStandby, isUsed } from "../../replica/files/data-directory.ts";
-import { isInside } from "../paths.ts";
+import { isInside } from "../../setup/paths.ts";
 
 const redisPort = 6379;
 export const imageHealthPort = "6383";

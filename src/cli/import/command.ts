@@ -17,10 +17,10 @@ import {
 } from "../../import/report.ts";
 import { findClientPort, runningDataDirs } from "../../servers/admin/find.ts";
 import type { ClientPort } from "../../servers/admin/run-file.ts";
+import type { Settings } from "../../setup/resolve.ts";
 import type { CliContext } from "../context.ts";
 import type { StopRequest } from "../serve/stop.ts";
 import { settingsOf } from "../settings/read.ts";
-import type { Settings } from "../settings/resolve.ts";
 import { endpointOf, sourceOptions, targetOptions } from "./endpoint.ts";
 
 type Options = Readonly<Record<string, unknown>>;

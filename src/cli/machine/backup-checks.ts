@@ -20,11 +20,11 @@ import { withinAnswer } from "../../platform/objects/objects.ts";
 import { openObjectStore } from "../../platform/objects/open.ts";
 import { keepAliveScheduler, keepAliveTime } from "../../platform/process/scheduler.ts";
 import type { MemberFile } from "../../replica/api/machine-api.ts";
+import type { Settings } from "../../setup/resolve.ts";
 import { ClusterKeys } from "../../storage/log/etcd/format/keys.ts";
 import { clientOf } from "../admin/target.ts";
 import { scanFile } from "../scan.ts";
 import { bucketOptionsOf } from "../settings/bucket.ts";
-import type { Settings } from "../settings/resolve.ts";
 import type { Host } from "./host.ts";
 import type { MachineRequest } from "./request.ts";
 

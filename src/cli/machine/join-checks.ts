@@ -17,9 +17,9 @@ import {
   type MachineStatus,
   type MemberFile,
 } from "../../replica/api/machine-api.ts";
+import type { Settings } from "../../setup/resolve.ts";
 import { machinesMax } from "../../storage/log/etcd/members/plan.ts";
 import { bucketOptionsOf } from "../settings/bucket.ts";
-import type { Settings } from "../settings/resolve.ts";
 import { clusterFull } from "./member.ts";
 
 export function mismatch(detail: string): never {

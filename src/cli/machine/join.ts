@@ -14,7 +14,7 @@ import { probePort } from "../../platform/net/port-probe.ts";
 import { keepAliveTime } from "../../platform/process/scheduler.ts";
 import type { MachineStatus, MemberFile } from "../../replica/api/machine-api.ts";
 import { Peers } from "../../replica/peers/peers.ts";
-import { passwordDigestOf } from "../settings/resolve.ts";
+import { passwordDigestOf } from "../../setup/resolve.ts";
 import { networkOf } from "./contact.ts";
 import type { Host } from "./host.ts";
 import { inspectData } from "./init.ts";

@@ -13,15 +13,15 @@ import { readMemberFile } from "../../cluster/machines/member-file.ts";
 import { checkLockable } from "../../key-management/kek-lock.ts";
 import { isOwnAddress } from "../../platform/net/port-probe.ts";
 import { memoryBytes } from "../../platform/process/memory.ts";
+import { checkAuditFile } from "../../setup/audit-file.ts";
+import type { FileEntry } from "../../setup/file.ts";
+import { isInside } from "../../setup/paths.ts";
+import type { Settings } from "../../setup/resolve.ts";
 import type { Options } from "../admin/target.ts";
 import type { CliContext } from "../context.ts";
-import { isInside } from "../paths.ts";
-import { checkAuditFile } from "../settings/audit-file.ts";
 import { checkMemory, checkSettings } from "../settings/check.ts";
 import { clusterAddresses, etcdDirOf } from "../settings/cluster.ts";
-import type { FileEntry } from "../settings/file.ts";
 import { settingsOf } from "../settings/read.ts";
-import type { Settings } from "../settings/resolve.ts";
 
 export interface MachineRequest {
   readonly command: "serve" | "init" | "join" | "recover";

@@ -30,13 +30,13 @@ import {
   startsLog,
 } from "../../replica/api/machine-api.ts";
 import { keyringGroup } from "../../replica/files/data-directory.ts";
+import type { Settings } from "../../setup/resolve.ts";
 import type { ClusterRoot } from "../../storage/log/cluster-log.ts";
 import { progressLines } from "../cluster/recover.ts";
 import type { CliContext } from "../context.ts";
 import type { StopRequest } from "../serve/stop.ts";
 import { etcdDirOf } from "../settings/cluster.ts";
 import { settingsOf } from "../settings/read.ts";
-import type { Settings } from "../settings/resolve.ts";
 import { EtcdConnections } from "./etcd-connections.ts";
 import { EtcdFiles } from "./etcd-files.ts";
 import { Link, type NodeCalls, type NodeOrders, type SupervisorCalls, tlsPaths } from "./link.ts";

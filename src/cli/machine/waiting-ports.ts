@@ -7,10 +7,10 @@
 import { resolve } from "node:path";
 import { withTimeout } from "../../base/timeout.ts";
 import { keepAliveScheduler } from "../../platform/process/scheduler.ts";
+import type { Settings } from "../../setup/resolve.ts";
 import type { CliContext } from "../context.ts";
 import type { AdminPort } from "../serve/admin-port.ts";
 import { type Logger, loggableFields } from "../serve/logger.ts";
-import type { Settings } from "../settings/resolve.ts";
 import { lockForReading } from "../verify/lock.ts";
 
 interface Host {

@@ -15,7 +15,7 @@ import { systemVolumes } from "../../platform/volumes/volumes.ts";
 import { findNode } from "../../servers/admin/find.ts";
 import { readRunFile, tokenFile, writeRunFile } from "../../servers/admin/run-file.ts";
 import { NodeDouble } from "../../servers/admin/testing/double.ts";
-import { resolveSettings } from "../settings/resolve.ts";
+import { resolveSettings } from "../../setup/resolve.ts";
 import { openAdminPort } from "./admin-port.ts";
 import { openLogger } from "./logger.ts";
 import { StartProgress } from "./progress.ts";

@@ -35,10 +35,10 @@ import {
 } from "../../servers/admin/serve.ts";
 import { drawToken, keepToken } from "../../servers/admin/token.ts";
 import type { RedisServer } from "../../servers/redis/server/server.ts";
+import type { Settings } from "../../setup/resolve.ts";
 import type { CliContext } from "../context.ts";
 import { bucketOptionsOf } from "../settings/bucket.ts";
 import { certificatePaths } from "../settings/certificates.ts";
-import type { Settings } from "../settings/resolve.ts";
 import type { Logger } from "./logger.ts";
 import type { StartProgress } from "./progress.ts";
 import { followRenewals } from "./renewals.ts";

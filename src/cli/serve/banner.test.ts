@@ -1,7 +1,7 @@
 // Goal: a node that is halted or refuses writes never calls itself ready, and says what to do.
 import { expect, test } from "vitest";
 import { nodeStatus } from "../../servers/admin/testing/double.ts";
-import { resolveSettings } from "../settings/resolve.ts";
+import { resolveSettings } from "../../setup/resolve.ts";
 import { type BannerFacts, banner } from "./banner.ts";
 
 const { settings } = resolveSettings({ flags: {}, environment: {} });

@@ -7,8 +7,8 @@
 import { parseBind } from "../../base/address.ts";
 import { parseError } from "../../base/errors.ts";
 import type { NodeStatus } from "../../replica/api/api.ts";
+import { hasPassword, type Settings } from "../../setup/resolve.ts";
 import type { CliContext } from "../context.ts";
-import { hasPassword, type Settings } from "../settings/resolve.ts";
 import { everysecText } from "../status.ts";
 
 export interface BannerFacts {

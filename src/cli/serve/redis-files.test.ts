@@ -12,7 +12,7 @@ import { StrongroomError } from "../../base/errors.ts";
 import type { Scheduler } from "../../base/ports.ts";
 import { systemVolumes } from "../../platform/volumes/volumes.ts";
 import { FakeServer } from "../../servers/redis/testing/fake.ts";
-import { resolveSettings } from "../settings/resolve.ts";
+import { resolveSettings } from "../../setup/resolve.ts";
 import { RedisFiles } from "./redis-files.ts";
 
 const holdsFiles = (path: string, prefix: string) => systemVolumes.holdsFiles(path, prefix);

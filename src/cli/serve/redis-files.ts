@@ -15,7 +15,7 @@ import { isRedisRunningIn } from "../../platform/process/redis-processes.ts";
 import { isStall } from "../../platform/volumes/volumes.ts";
 import type { Risk } from "../../servers/admin/doctor/risks.ts";
 import type { OldFiles } from "../../servers/redis/old-files.ts";
-import type { Settings } from "../settings/resolve.ts";
+import type { Settings } from "../../setup/resolve.ts";
 import { type Logger, loggableFields } from "./logger.ts";
 
 const pauseMs = 10_000;

@@ -4,7 +4,7 @@
 import { expect, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
 import { pause } from "../../platform/testing/wait.ts";
-import { resolveSettings, type Settings } from "../settings/resolve.ts";
+import { resolveSettings, type Settings } from "../../setup/resolve.ts";
 import { openLogger } from "./logger.ts";
 import { Reload, settingsNeedingRestart } from "./reload.ts";
 

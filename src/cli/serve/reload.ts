@@ -6,7 +6,7 @@
 
 import type { Setting } from "../../settings/spec.ts";
 import { type SettingName, settingNames, settingTable } from "../../settings/table.ts";
-import type { Settings } from "../settings/resolve.ts";
+import type { Settings } from "../../setup/resolve.ts";
 import { type Logger, loggableFields } from "./logger.ts";
 
 type Commit = () => unknown;

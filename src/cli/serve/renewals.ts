@@ -5,7 +5,7 @@
  */
 import type { PortCertificates } from "../../platform/net/port-certificates.ts";
 import { systemScheduler } from "../../platform/process/scheduler.ts";
-import type { Settings } from "../settings/resolve.ts";
+import type { Settings } from "../../setup/resolve.ts";
 import { type Logger, loggableFields } from "./logger.ts";
 
 /** @returns a function that ends the checks. */

@@ -7,7 +7,7 @@ import { isLoopback, parseBind } from "../../base/address.ts";
 import type { Disk } from "../../base/ports.ts";
 import { stateFolderOf, whereStateUsable } from "../../node/state-directory.ts";
 import { type ClientPort, writeRunFile } from "../../servers/admin/run-file.ts";
-import type { Settings } from "../settings/resolve.ts";
+import type { Settings } from "../../setup/resolve.ts";
 import { type Logger, loggableFields } from "./logger.ts";
 
 const loopbackOf: Readonly<Record<string, string>> = { "0.0.0.0": "127.0.0.1", "::": "::1" };

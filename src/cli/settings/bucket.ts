@@ -3,7 +3,7 @@
  * @module
  */
 import type { BucketOptions } from "../../platform/objects/bucket-options.ts";
-import type { Settings } from "./resolve.ts";
+import type { Settings } from "../../setup/resolve.ts";
 
 export function bucketOptionsOf(settings: Settings): BucketOptions {
   return {

@@ -4,7 +4,7 @@
  */
 import { type ConfiguredFiles, PortCertificates } from "../../platform/net/port-certificates.ts";
 import { tlsRestrictions } from "../../platform/net/tls-restrictions.ts";
-import type { Settings } from "./resolve.ts";
+import type { Settings } from "../../setup/resolve.ts";
 
 export function certificatePaths(
   settings: Settings,

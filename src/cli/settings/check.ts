@@ -9,9 +9,9 @@ import { isKekSpec, kekForms } from "../../crypto/kek/spec.ts";
 import { tlsRestrictions } from "../../platform/net/tls-restrictions.ts";
 import { riskAreas } from "../../servers/admin/doctor/risks.ts";
 import { parsePublicUrl } from "../../servers/admin/public-url.ts";
+import type { Settings } from "../../setup/resolve.ts";
 import { clusterAddresses } from "./cluster.ts";
 import { checkEtcdAccess, etcdAccess } from "./etcd-access.ts";
-import type { Settings } from "./resolve.ts";
 
 function invalid(text: string): StrongroomError {
   return new StrongroomError("CONFIG_INVALID", text);

@@ -6,7 +6,7 @@ import { isIPv6 } from "node:net";
 import { resolve } from "node:path";
 import { parseBind, splitAddress } from "../../base/address.ts";
 import { StrongroomError } from "../../base/errors.ts";
-import type { Settings } from "./resolve.ts";
+import type { Settings } from "../../setup/resolve.ts";
 
 interface ClusterAddresses {
   /** Address on which the node listens for other nodes, or null for all addresses. */

@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import { settingNames } from "../../settings/table.ts";
+import { resolveSettings } from "../../setup/resolve.ts";
 import { drillStandbySettings, prepareDrillNode } from "./drill.ts";
-import { resolveSettings } from "./resolve.ts";
 
 const places = { "data-dir": "/site/data", "state-dir": "/keys/state", backup: "/mnt/backup" };
 const settingsWith = (flags: Record<string, string>) =>

@@ -10,8 +10,8 @@ import { StrongroomError } from "../../base/errors.ts";
 import type { Disk } from "../../base/ports.ts";
 import { whereUsable } from "../../platform/disk/path-errors.ts";
 import { holdsData, isStandby } from "../../replica/files/data-directory.ts";
-import { isInside } from "../paths.ts";
-import type { Settings } from "./resolve.ts";
+import { isInside } from "../../setup/paths.ts";
+import type { Settings } from "../../setup/resolve.ts";
 
 const portOffset = 1000;
 const portMax = 65_535;

@@ -4,7 +4,7 @@
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";
-import type { Settings } from "./resolve.ts";
+import type { Settings } from "../../setup/resolve.ts";
 
 export interface EtcdAccess {
   /** The prefix of the settings, for error messages. */

@@ -1,8 +1,8 @@
 // Goal: a setting that would be misread is refused, and the stock lines of Redis work.
 import { expect, test } from "vitest";
 import { dayMs } from "../../settings/spec.ts";
-import { checkOpenOptions } from "./library.ts";
-import { resolveSettings } from "./resolve.ts";
+import { checkOpenOptions } from "../../setup/library-options.ts";
+import { resolveSettings } from "../../setup/resolve.ts";
 
 const read = (text: string, environment = {}) =>
   resolveSettings({ flags: {}, environment, file: { name: "f", text }, home: "/ada" }).settings;

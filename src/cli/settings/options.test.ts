@@ -5,8 +5,8 @@ import { openTestNode } from "../../node/testing/harness.ts";
 import { MemoryDisk } from "../../platform/testing/memory-disk.ts";
 import type { NodeOptions } from "../../replica/api/api.ts";
 import { settingOf, settingOptionsOf } from "../../settings/options.ts";
-import { nodeOptionsOf } from "./library.ts";
-import { resolveSettings } from "./resolve.ts";
+import { nodeOptionsOf } from "../../setup/library-options.ts";
+import { resolveSettings } from "../../setup/resolve.ts";
 
 test("options: flags and the library's options become the same options of the node", () => {
   const flags = { "scrub-interval": "1d", "backup-hold": "1mb", "rotate-after": ["30d"] };

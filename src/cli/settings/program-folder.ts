@@ -8,9 +8,9 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { StrongroomError } from "../../base/errors.ts";
 import { settingTable } from "../../settings/table.ts";
+import { isInside } from "../../setup/paths.ts";
 import type { CliContext } from "../context.ts";
 import { imageDataDir } from "../image/layout.ts";
-import { isInside } from "../paths.ts";
 
 function isInsideProgram({ environment }: CliContext, path: string): boolean {
   const folder = environment.STRONGROOM_PROGRAM_DIR;

@@ -13,6 +13,9 @@ import type { Container } from "../../platform/process/container.ts";
 import { givenPath } from "../../platform/process/given-path.ts";
 import { memoryBytes } from "../../platform/process/memory.ts";
 import { blockingFiles } from "../../platform/volumes/file-calls.ts";
+import type { FileEntry } from "../../setup/file.ts";
+import type { Include } from "../../setup/from-file.ts";
+import { resolveSettings, type Settings } from "../../setup/resolve.ts";
 import type { CliContext } from "../context.ts";
 import { givenFlags } from "../flags.ts";
 import {
@@ -22,10 +25,7 @@ import {
   redisDirectory,
   trustingMounts,
 } from "../image/layout.ts";
-import type { FileEntry } from "./file.ts";
-import type { Include } from "./from-file.ts";
 import { defaultDataDir } from "./program-folder.ts";
-import { resolveSettings, type Settings } from "./resolve.ts";
 
 /**
  * Checks the opened file, not the path, because another file could replace it between the check and

@@ -1,9 +1,9 @@
 // Goal: the command lines that people give to redis-server mean the same to `serve`.
 import { Command } from "commander";
 import { expect, test } from "vitest";
+import { resolveSettings } from "../../setup/resolve.ts";
 import { addSettingFlags, givenFlags } from "../flags.ts";
 import { takeRedisFlags } from "./redis-flags.ts";
-import { resolveSettings } from "./resolve.ts";
 
 function read(argv: string[], text = "", environment: Record<string, string> = {}) {
   const { lines, rest } = takeRedisFlags(argv);

@@ -7,8 +7,8 @@
  */
 import { meaningOf } from "../../servers/redis/config/lines.ts";
 import { findSetting } from "../../settings/table.ts";
-import { bytesOf, type FileEntry, textOf, wordsIn } from "./file.ts";
-import { directives, renamed } from "./from-file.ts";
+import { bytesOf, type FileEntry, textOf, wordsIn } from "../../setup/file.ts";
+import { directives, renamed } from "../../setup/from-file.ts";
 
 const isFlag = (word: string): boolean => word.startsWith("--");
 

@@ -13,10 +13,10 @@ import { withFetchedFiles } from "../../platform/volumes/prefetch.ts";
 import { wordsOf } from "../../servers/redis/config/lines.ts";
 import { type ConfigFile, digestName } from "../../servers/redis/config/options.ts";
 import { canonical } from "../../servers/redis/config/parameters.ts";
-import { bytesOf, isJson, jsonObjectIn, quoted, textOf, wordsIn } from "./file.ts";
-import { renamed } from "./from-file.ts";
+import { bytesOf, isJson, jsonObjectIn, quoted, textOf, wordsIn } from "../../setup/file.ts";
+import { renamed } from "../../setup/from-file.ts";
+import { type FromFile, resolveSettings } from "../../setup/resolve.ts";
 import { includeFrom, readFileOf } from "./read.ts";
-import { type FromFile, resolveSettings } from "./resolve.ts";
 
 type Changes = ReadonlyMap<string, string>;
 

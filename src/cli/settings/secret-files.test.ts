@@ -10,8 +10,8 @@ import { takeVariable } from "../../platform/process/variables.ts";
 import { blockingFiles } from "../../platform/volumes/file-calls.ts";
 import { environmentName } from "../../settings/spec.ts";
 import { findSetting, settingNames } from "../../settings/table.ts";
-import { checkEnvironment } from "./environment.ts";
-import { resolveSettings } from "./resolve.ts";
+import { checkEnvironment } from "../../setup/environment.ts";
+import { resolveSettings } from "../../setup/resolve.ts";
 
 function fileWith(text: string): string {
   const folder = mkdtempSync(join(tmpdir(), "strongroom-"));

@@ -6,12 +6,12 @@ import { expect, test } from "vitest";
 import { StrongroomError } from "../../base/errors.ts";
 import { environmentName } from "../../settings/spec.ts";
 import { settingNames, settingTable } from "../../settings/table.ts";
+import { readConfiguration } from "../../setup/file.ts";
+import { unsetIfEmpty } from "../../setup/from-file.ts";
+import { parseSetting } from "../../setup/parse.ts";
+import { resolveSettings } from "../../setup/resolve.ts";
 import { checkSettings, warningsOf } from "./check.ts";
 import { etcdAccess } from "./etcd-access.ts";
-import { readConfiguration } from "./file.ts";
-import { unsetIfEmpty } from "./from-file.ts";
-import { parseSetting } from "./parse.ts";
-import { resolveSettings } from "./resolve.ts";
 
 const size = settingTable["cache-bytes"];
 

@@ -11,10 +11,10 @@ import type { Kek } from "../../control/deks.ts";
 import type { WithKeks } from "../../node/verify/directory.ts";
 import type { VerifyResult } from "../../node/verify/findings.ts";
 import { pathError } from "../../platform/disk/path-errors.ts";
+import type { Settings } from "../../setup/resolve.ts";
 import type { CliContext } from "../context.ts";
 import { defaultKeyPath } from "../key-file.ts";
 import { type PlaintextScan, patternsOf, scanDirectory } from "../scan.ts";
-import type { Settings } from "../settings/resolve.ts";
 import { renderTable, renderVerdict } from "../table.ts";
 import { verifyOnline } from "./online.ts";
 

@@ -8,8 +8,8 @@ import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { VerifyProgress } from "../../key-management/verify-node.ts";
 import type { VerifyResult } from "../../node/verify/findings.ts";
 import { findNode } from "../../servers/admin/find.ts";
+import type { Settings } from "../../setup/resolve.ts";
 import type { CliContext } from "../context.ts";
-import type { Settings } from "../settings/resolve.ts";
 
 function resultOf({ records, entries, failures, findings }: VerifyProgress): VerifyResult {
   const corruption = findings.map(({ code, place }) => ({

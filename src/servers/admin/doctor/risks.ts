@@ -1,6 +1,6 @@
 /**
  * Risks: ways in which a working database is set up unsafely. Each node finds its own
- * (`cli/serve/risks.ts`), because they depend on its settings and disks. See
+ * (`setup/risks.ts`), because they depend on its settings and disks. See
  * docs/decisions/0610-active-alarms.md.
  * @module
  */

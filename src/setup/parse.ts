@@ -3,9 +3,9 @@
  * @module
  */
 
-import { formatDuration, parseDuration } from "../../base/duration.ts";
-import { StrongroomError } from "../../base/errors.ts";
-import { givenDestination, givenPath, textProblem } from "../../platform/process/given-path.ts";
+import { formatDuration, parseDuration } from "../base/duration.ts";
+import { StrongroomError } from "../base/errors.ts";
+import { givenDestination, givenPath, textProblem } from "../platform/process/given-path.ts";
 import type {
   CountSetting,
   DurationSetting,
@@ -14,7 +14,7 @@ import type {
   SettingValue,
   SizeSetting,
   TextSetting,
-} from "../../settings/spec.ts";
+} from "../settings/spec.ts";
 
 /**
  * The units of redis.conf. Units without `b` are powers of 1000, and units with `b` are powers of

@@ -5,14 +5,14 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { thisBuild } from "../../base/feature-level.ts";
-import { memoryProblem } from "../../base/memory-budget.ts";
-import { systemVolumes } from "../../platform/volumes/volumes.ts";
-import type { KeyInfo } from "../../replica/api/key-api.ts";
-import { alarmOfRisk, mergeAlarms } from "../../servers/admin/doctor/alarms.ts";
-import type { Risk } from "../../servers/admin/doctor/risks.ts";
-import { User } from "../../state/acl/user.ts";
-import type { Settings } from "../settings/resolve.ts";
+import { thisBuild } from "../base/feature-level.ts";
+import { memoryProblem } from "../base/memory-budget.ts";
+import { systemVolumes } from "../platform/volumes/volumes.ts";
+import type { KeyInfo } from "../replica/api/key-api.ts";
+import { alarmOfRisk, mergeAlarms } from "../servers/admin/doctor/alarms.ts";
+import type { Risk } from "../servers/admin/doctor/risks.ts";
+import { User } from "../state/acl/user.ts";
+import type { Settings } from "./resolve.ts";
 import { placementRisks, type RiskFacts, risksOf } from "./risks.ts";
 
 const dayMs = 86_400_000;

@@ -4,7 +4,7 @@
  * any byte.
  * @module
  */
-import { splitInline } from "../../resp/inline.ts";
+import { splitInline } from "../resp/inline.ts";
 import { invalid, type Origin } from "./parse.ts";
 
 /** One line of the file, or one value of the JSON object. */

@@ -8,13 +8,13 @@
 
 import { createHash } from "node:crypto";
 import { isAbsolute, join } from "node:path";
-import { givenPath } from "../../platform/process/given-path.ts";
-import { additive, meaningOf } from "../../servers/redis/config/lines.ts";
-import { digestName, storedPasswords } from "../../servers/redis/config/options.ts";
-import { canonical, sharedKind } from "../../servers/redis/config/parameters.ts";
-import type { Setting } from "../../settings/spec.ts";
-import { findSetting } from "../../settings/table.ts";
-import { CommandRenames } from "../../state/commands/renames.ts";
+import { givenPath } from "../platform/process/given-path.ts";
+import { additive, meaningOf } from "../servers/redis/config/lines.ts";
+import { digestName, storedPasswords } from "../servers/redis/config/options.ts";
+import { canonical, sharedKind } from "../servers/redis/config/parameters.ts";
+import type { Setting } from "../settings/spec.ts";
+import { findSetting } from "../settings/table.ts";
+import { CommandRenames } from "../state/commands/renames.ts";
 import { bytesOf, type FileEntry, readConfiguration, textOf } from "./file.ts";
 import { invalid, type Origin } from "./parse.ts";
 import { withRename } from "./renames.ts";

@@ -4,25 +4,25 @@
  * @module
  */
 
-import { isLoopback, parseBind } from "../../base/address.ts";
-import { hasFeature, missingAt } from "../../base/feature-level.ts";
-import type { Place } from "../../base/ports.ts";
-import { splitSpec } from "../../crypto/kek/spec.ts";
-import { type CertificateExpiry, usedCertificates } from "../../platform/net/expiry.ts";
-import { maySwapInPlaintext } from "../../platform/process/swap.ts";
-import { placeOf } from "../../platform/volumes/volumes.ts";
-import type { ClusterStatus, NearLimit } from "../../replica/api/api.ts";
-import type { BackupStatus } from "../../replica/api/backup-api.ts";
-import type { ErasureSummary } from "../../replica/api/erasure-api.ts";
-import type { KeyringInfo } from "../../replica/api/key-api.ts";
-import type { AdminBackend } from "../../servers/admin/backend.ts";
-import { erasedInEtcd, type Risk } from "../../servers/admin/doctor/risks.ts";
-import type { RedisServer } from "../../servers/redis/server/server.ts";
-import { describeIgnored, type IgnoredOption } from "../../stored-settings/startup/report.ts";
-import type { UserDirectory } from "../../stored-settings/users.ts";
-import type { CliContext } from "../context.ts";
-import { isInside } from "../paths.ts";
-import type { Settings } from "../settings/resolve.ts";
+import { isLoopback, parseBind } from "../base/address.ts";
+import { hasFeature, missingAt } from "../base/feature-level.ts";
+import type { Place } from "../base/ports.ts";
+import { splitSpec } from "../crypto/kek/spec.ts";
+import { type CertificateExpiry, usedCertificates } from "../platform/net/expiry.ts";
+import { maySwapInPlaintext } from "../platform/process/swap.ts";
+import { placeOf } from "../platform/volumes/volumes.ts";
+import type { ClusterStatus, NearLimit } from "../replica/api/api.ts";
+import type { BackupStatus } from "../replica/api/backup-api.ts";
+import type { ErasureSummary } from "../replica/api/erasure-api.ts";
+import type { KeyringInfo } from "../replica/api/key-api.ts";
+import type { AdminBackend } from "../servers/admin/backend.ts";
+import { erasedInEtcd, type Risk } from "../servers/admin/doctor/risks.ts";
+import type { RedisServer } from "../servers/redis/server/server.ts";
+import { describeIgnored, type IgnoredOption } from "../stored-settings/startup/report.ts";
+import type { UserDirectory } from "../stored-settings/users.ts";
+import type { SetupContext } from "./context.ts";
+import { isInside } from "./paths.ts";
+import type { Settings } from "./resolve.ts";
 
 const dayMs = 86_400_000;
 /** NIST SP 800-57 Part 1, section 5.3.6, allows two years at most. Most audits expect one. */
@@ -39,7 +39,7 @@ const shareDisk = (one: Place, other: Place): boolean =>
 /** The path of the file that holds a KEK, if there is one. `env:NAME` may use `NAME_FILE`. */
 export function keyFileOf(
   spec: string,
-  environment: CliContext["environment"],
+  environment: SetupContext["environment"],
 ): string | undefined {
   const { scheme, rest } = splitSpec(spec);
   if (scheme === "env") return environment[`${rest}_FILE`];
@@ -67,7 +67,7 @@ function rollbackRisk(
 
 /** The risks that result from where the key files, the data and the backup are stored. */
 export async function placementRisks(
-  { volumes, environment }: Pick<CliContext, "volumes" | "environment">,
+  { volumes, environment }: Pick<SetupContext, "volumes" | "environment">,
   settings: Settings,
 ): Promise<Risk[]> {
   const data = await placeOf(volumes, settings["data-dir"]);
@@ -145,7 +145,7 @@ export interface RiskFacts {
 
 /** @param listening - Null if no client can connect. */
 export function riskFacts(
-  { clock, disk }: Pick<CliContext, "clock" | "disk">,
+  { clock, disk }: Pick<SetupContext, "clock" | "disk">,
   node: Pick<AdminBackend, "metrics" | "keys" | "engine">,
   listening: { readonly redis?: RedisServer; ignored?(): readonly IgnoredOption[] } | null,
 ): RiskFacts {

@@ -1,10 +1,10 @@
 /**
- * Times on the command line. A time without a zone is refused: an hour's difference would restore
+ * Parses points in time. A time without a zone is refused: an hour's difference would restore
  * the wrong data.
  * @module
  */
-import { parseDuration } from "../../base/duration.ts";
-import { StrongroomError } from "../../base/errors.ts";
+import { parseDuration } from "../base/duration.ts";
+import { StrongroomError } from "../base/errors.ts";
 
 const pattern = /^(\d{4}-\d\d-(\d\d))[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)$/i;
 

@@ -1,7 +1,7 @@
 // Goal: every command can be renamed or disabled, and no new name can hide another command.
 import { expect, test } from "vitest";
-import { listedCommands } from "../../state/acl/catalog.ts";
-import { queueContainer } from "../../state/acl/queue-actions.ts";
+import { listedCommands } from "../state/acl/catalog.ts";
+import { queueContainer } from "../state/acl/queue-actions.ts";
 import { redisCommandNames } from "./command-names.ts";
 
 test("command names: command-names.ts lists exactly the commands that exist, in order", () => {

@@ -2,8 +2,8 @@
 import { symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { testDirectory } from "../../platform/testing/system-calls.ts";
-import { systemVolumes } from "../../platform/volumes/volumes.ts";
+import { testDirectory } from "../platform/testing/system-calls.ts";
+import { systemVolumes } from "../platform/volumes/volumes.ts";
 import { checkAuditFile } from "./audit-file.ts";
 import { resolveSettings } from "./resolve.ts";
 

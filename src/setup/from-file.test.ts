@@ -1,10 +1,10 @@
 // Goal: a redis.conf means what it means to Redis. Each line works, is reported, or is refused.
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
-import { checkSettings } from "./check.ts";
+import { checkSettings } from "../cli/settings/check.ts";
+import { rewritten } from "../cli/settings/rewrite.ts";
 import { bytesOf, quoted, wordsIn } from "./file.ts";
 import { resolveSettings } from "./resolve.ts";
-import { rewritten } from "./rewrite.ts";
 
 function read(
   text: string,

@@ -1,6 +1,6 @@
 // Goal: a time on the command line means exactly one moment.
 import { expect, test } from "vitest";
-import { beforeMsOf } from "./prune.ts";
+import { beforeMsOf } from "../cli/backup/prune.ts";
 import { parseTime } from "./time.ts";
 
 test.each(["2026-12-25T10:00:00Z", "2026-12-25 11:00+01:00", "2026-12-25T05:00:00.000123-0500"])(

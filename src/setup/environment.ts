@@ -5,10 +5,10 @@
  * of this form for a Service whose name starts with `strongroom`; these are not settings.
  * @module
  */
-import { editDistance } from "../../base/edit-distance.ts";
-import { splitSpec } from "../../crypto/kek/spec.ts";
-import { environmentName } from "../../settings/spec.ts";
-import { findSetting, settingNames } from "../../settings/table.ts";
+import { editDistance } from "../base/edit-distance.ts";
+import { splitSpec } from "../crypto/kek/spec.ts";
+import { environmentName } from "../settings/spec.ts";
+import { findSetting, settingNames } from "../settings/table.ts";
 import { invalid } from "./parse.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type CommandRenames, lowerName, newNameBytesMax } from "../../state/commands/renames.ts";
+import { type CommandRenames, lowerName, newNameBytesMax } from "../state/commands/renames.ts";
 import { redisCommandNames } from "./command-names.ts";
 import type { FileEntry } from "./file.ts";
 import { invalid } from "./parse.ts";

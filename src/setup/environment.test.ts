@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { checkEnvironment } from "./environment.ts";
 import { resolveSettings } from "./resolve.ts";
 
-const root = fileURLToPath(new URL("../../..", import.meta.url));
+const root = fileURLToPath(new URL("../..", import.meta.url));
 
 test("environment: an unknown variable is refused, with the nearest name and not its value", () => {
   for (const [name, nearest] of [

@@ -5,19 +5,19 @@
  */
 
 import { types } from "node:util";
-import { formatDuration, parseDuration } from "../../base/duration.ts";
-import { StrongroomError } from "../../base/errors.ts";
-import { cacheProblem } from "../../base/memory-budget.ts";
-import { readOptions } from "../../base/options.ts";
-import { isKekSpec, kekForms } from "../../crypto/kek/spec.ts";
-import { bulkLimitName } from "../../servers/redis/config/group.ts";
-import { effective } from "../../servers/redis/config/parameters.ts";
-import { storedNames } from "../../servers/redis/config/starting-node.ts";
-import { type GivenOptions, settingOptionsOf } from "../../settings/options.ts";
-import { camelCase, type DurationSetting, dayMs, type Setting } from "../../settings/spec.ts";
-import { type SettingName, settingsWith, settingTable } from "../../settings/table.ts";
-import { parseTime } from "../backup/time.ts";
+import { formatDuration, parseDuration } from "../base/duration.ts";
+import { StrongroomError } from "../base/errors.ts";
+import { cacheProblem } from "../base/memory-budget.ts";
+import { readOptions } from "../base/options.ts";
+import { isKekSpec, kekForms } from "../crypto/kek/spec.ts";
+import { bulkLimitName } from "../servers/redis/config/group.ts";
+import { effective } from "../servers/redis/config/parameters.ts";
+import { storedNames } from "../servers/redis/config/starting-node.ts";
+import { type GivenOptions, settingOptionsOf } from "../settings/options.ts";
+import { camelCase, type DurationSetting, dayMs, type Setting } from "../settings/spec.ts";
+import { type SettingName, settingsWith, settingTable } from "../settings/table.ts";
 import { resolveSettings, type Settings } from "./resolve.ts";
+import { parseTime } from "./time.ts";
 
 const known = new Map<string, Setting>([
   ...settingsWith("library").map((name) => [camelCase(name), settingTable[name]] as const),

@@ -4,17 +4,17 @@
  * @module
  */
 import { dirname } from "node:path";
-import { StrongroomError } from "../../base/errors.ts";
-import { splitSpec } from "../../crypto/kek/spec.ts";
-import { stateFolderOf } from "../../node/state-directory.ts";
-import { placeOf } from "../../platform/volumes/volumes.ts";
-import type { Setting } from "../../settings/spec.ts";
-import { settingNames, settingTable } from "../../settings/table.ts";
-import type { CliContext } from "../context.ts";
-import { isInside } from "../paths.ts";
+import { StrongroomError } from "../base/errors.ts";
+import { splitSpec } from "../crypto/kek/spec.ts";
+import { stateFolderOf } from "../node/state-directory.ts";
+import { placeOf } from "../platform/volumes/volumes.ts";
+import type { Setting } from "../settings/spec.ts";
+import { settingNames, settingTable } from "../settings/table.ts";
+import type { SetupContext } from "./context.ts";
+import { isInside } from "./paths.ts";
 import type { Settings } from "./resolve.ts";
 
-type Context = Pick<CliContext, "volumes" | "environment">;
+type Context = Pick<SetupContext, "volumes" | "environment">;
 type NamedFile = readonly [option: string, path: string];
 
 /** The variables that may name secrets and certificates, including those of the clouds' SDKs. */

@@ -6,19 +6,19 @@
 
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
-import type { BlockingFiles } from "../../base/ports.ts";
-import { readVariableFile } from "../../platform/process/variables.ts";
-import { blockingFiles } from "../../platform/volumes/file-calls.ts";
-import { storedPasswords } from "../../servers/redis/config/options.ts";
-import { environmentName, type Setting, type SettingValue } from "../../settings/spec.ts";
+import type { BlockingFiles } from "../base/ports.ts";
+import { readVariableFile } from "../platform/process/variables.ts";
+import { blockingFiles } from "../platform/volumes/file-calls.ts";
+import { storedPasswords } from "../servers/redis/config/options.ts";
+import { environmentName, type Setting, type SettingValue } from "../settings/spec.ts";
 import {
   findSetting,
   type SettingName,
   type SettingValues,
   settingNames,
   settingTable,
-} from "../../settings/table.ts";
-import type { CommandRenames } from "../../state/commands/renames.ts";
+} from "../settings/table.ts";
+import type { CommandRenames } from "../state/commands/renames.ts";
 import { isServiceVariable } from "./environment.ts";
 import { bytesOf, type FileEntry } from "./file.ts";
 import {
