@@ -308,8 +308,8 @@ export class MemberOpening {
     if (membership.follows) confirmReplayed(node.keeper.document, control, encryption);
     if (!this.hasJoined) await requireNoSuccessor(replica);
     if (membership.leads) await requireCurrentLog(replica);
-    await membership.meetGroups();
-    const removal = this.hasJoined ? null : await membership.removal();
+    await membership.otherGroups.meet();
+    const removal = this.hasJoined ? null : await membership.otherGroups.removal();
     if (removal !== null) throw removal;
     node.progress.forgetAfter(replica.machine.appliedIndex);
     this.hasJoined = true;
