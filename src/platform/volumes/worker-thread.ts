@@ -6,7 +6,7 @@
  * @module
  */
 import { extname } from "node:path";
-import { Worker } from "node:worker_threads";
+import { CallThread, isWorkerMissing } from "../process/call-thread.ts";
 import { type Answer, answerTo, type Request } from "./calls.ts";
 import type { VolumeThread } from "./threads.ts";
 
@@ -15,40 +15,17 @@ const workerFile = new URL(`volume-worker${extname(import.meta.url)}`, import.me
 
 export function startWorkerThread(file = workerFile): VolumeThread {
   const resourceLimits = { maxYoungGenerationSizeMb: 1 };
-  const worker = new Worker(file, { execArgv: [], argv: [], resourceLimits });
-  let pending: PromiseWithResolvers<Answer> | null = null;
-  let failure: Error | null = null;
-  let hasAnswered = false;
-  const fail = (error: Error): void => {
-    failure ??= error;
-    pending?.reject(failure);
-  };
-  worker.on("message", (answer: Answer) => {
-    worker.unref();
-    hasAnswered = true;
-    pending?.resolve(answer);
-    pending = null;
-  });
-  worker.on("error", fail);
-  worker.on("exit", (status) => fail(new Error(`it has exited with status ${status}`)));
-  const ask = (request: Request): Promise<Answer> => {
-    if (failure !== null) return Promise.reject(failure);
-    pending = Promise.withResolvers();
-    worker.ref();
+  const thread = new CallThread<Request, Answer>(file, { resourceLimits });
+  const run = async (request: Request): Promise<Answer> => {
     // Until the worker has answered once, this thread may need the bytes again.
-    const moved = hasAnswered ? request.args.filter((arg) => arg instanceof Uint8Array) : [];
-    worker.postMessage(
-      request,
-      moved.map(({ buffer }) => buffer as ArrayBuffer),
-    );
-    return pending.promise;
+    const moved = thread.hasAnswered ? request.args.filter((arg) => arg instanceof Uint8Array) : [];
+    const buffers = moved.map(({ buffer }) => buffer as ArrayBuffer);
+    try {
+      return await thread.ask(request, buffers);
+    } catch (error) {
+      if (!isWorkerMissing(error)) throw error;
+      return answerTo(request);
+    }
   };
-  return {
-    run: (request) =>
-      ask(request).catch((error) => {
-        if (!/MODULE_NOT_FOUND$/.test(error.code)) throw error;
-        return answerTo(request);
-      }),
-    end: () => void worker.terminate(),
-  };
+  return { run, end: () => void thread.end() };
 }
