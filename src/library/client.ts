@@ -385,8 +385,7 @@ export class LibraryClient implements Client {
     }
     if (!this.idle) return false;
     const reply = new ValueReply();
-    engine.read(spec, db, args, reply, client, user, diskWait);
-    if (diskWait.isWaiting) return false;
+    if (engine.read(spec, db, args, reply, client, user, diskWait) === "waiting") return false;
     settle(call, reply.take());
     return true;
   }

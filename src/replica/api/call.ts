@@ -65,8 +65,8 @@ export function call(
       engine.write(client, spec, db, args, user, wait);
       return;
     }
-    engine.read(spec, db, args, client.reply, client, user, wait);
-    if (!wait.isWaiting) client.completed(1);
+    const outcome = engine.read(spec, db, args, client.reply, client, user, wait);
+    if (outcome === "answered") client.completed(1);
   });
 }
 
@@ -157,8 +157,8 @@ export function readLocally<Result>(
     const spec = look(({ keyspace }) => {
       result = read(keyspace);
     });
-    engine.read(spec, 0, noArgs, discardReply, null, null, wait);
-    if (!wait.isWaiting) done(result as Result);
+    const outcome = engine.read(spec, 0, noArgs, discardReply, null, null, wait);
+    if (outcome === "answered") done(result as Result);
   });
 }
 

@@ -17,12 +17,12 @@ export interface NamedCommand {
 }
 
 /**
- * A front end keeps one for each client, and passes it with a command. If a write returns
- * `waiting`, or `isWaiting` is true after a read, the command has had no effect and no reply. The
- * client then starts no further command until `resume`, and then repeats its checks and submits
- * the same command again.
+ * A front end keeps one for each client, and passes it with a command. If a read or a write returns
+ * `waiting`, the command has had no effect and no reply. The client then starts no further command
+ * until `resume`, and then repeats its checks and submits the same command again.
  */
 export class DiskWait {
+  /** True from such an outcome until `resume` is called. */
   isWaiting = false;
   /** Number of attempts of the current command that needed a disk read, and their units of work. */
   rounds = 0;

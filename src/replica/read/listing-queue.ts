@@ -64,8 +64,8 @@ export class ListingQueue {
   }
 
   /**
-   * @returns the names for which the command has waited. Null if it must now wait, or if it is to
-   *   find the names itself.
+   * @returns the names for which the command has waited. `waiting` if it must now wait, and null
+   *   if it is to find the names itself.
    * @throws the error of the listing.
    */
   namesFor(client: Client | null, spec: CommandSpec, db: number, args: Args, wait: DiskWait) {
@@ -89,7 +89,7 @@ export class ListingQueue {
       wait.isWaiting = false;
       wait.resume();
     });
-    return null;
+    return "waiting" as const;
   }
 
   /** @returns true if the client must wait, because the catalog lacks many unflushed keys. */

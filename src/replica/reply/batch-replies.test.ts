@@ -29,7 +29,7 @@ class Listener implements Client {
 function sinkFor(clients: readonly (Client | null)[], timed: readonly number[] = []): BatchReplies {
   const probe = new CommandProbe();
   const sink = new BatchReplies(
-    { read: () => {}, noteProgress: () => {}, observers: probe.observers },
+    { read: () => "answered", noteProgress: () => {}, observers: probe.observers },
     new CommandTimer({ probe, clock: { monotonicMs: () => 0 } }),
     { held: false, publish: () => {}, scriptCalled: () => {}, deliver: () => {} },
     new BlockedClients({ write: () => {} }),

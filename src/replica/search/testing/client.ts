@@ -71,8 +71,7 @@ export class SearchClient {
       const attempt = (): void => {
         try {
           if (isWrite(spec)) engine.write(client, spec, db, args, user, wait);
-          else engine.read(spec, db, args, reply, client, user, wait);
-          if (!isWrite(spec) && !wait.isWaiting) resolve();
+          else if (engine.read(spec, db, args, reply, client, user, wait) === "answered") resolve();
         } catch (error) {
           if (!(error instanceof CommandError)) reject(error);
           reply.error((error as Error).message);

@@ -108,7 +108,7 @@ export class NodeDouble implements AdminBackend, KeyOperations {
     users: usersInMemory(),
     userBarrier: noUserBarrier,
     attach: () => () => {},
-    read: () => {},
+    read: () => "answered" as const,
     hasCaughtUp: true,
     known: null,
     shutdown: async () => {

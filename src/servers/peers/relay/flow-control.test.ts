@@ -171,9 +171,10 @@ test("relay: clients that have left do not count as overload", async () => {
 test("relay: during an overload, a client can send a whole pipeline before it reads", async () => {
   const pair = await overloaded();
   const { engine } = pair.leader;
-  vi.spyOn(engine, "read").mockImplementation((_spec, _db, _args, reply) =>
-    reply.simple("v".repeat(200_000)),
-  );
+  vi.spyOn(engine, "read").mockImplementation((_spec, _db, _args, reply) => {
+    reply.simple("v".repeat(200_000));
+    return "answered";
+  });
   const client = pair.follower.connect();
   client.transport.stuck = true;
   for (let n = 0; n < 6; n++) {

@@ -87,14 +87,15 @@ export class LookAhead {
    * the disk.
    */
   prepareKeys({ access, server }: TableEntry, args: Args): boolean {
-    if (server?.countsKeys?.(args) === true)
-      this.server.engine.prepareRead(this.reader, dbsize, 0, new Args(), null, this.diskWait);
-    if (!access.hasKeys) return !this.diskWait.isWaiting;
+    const { reader, diskWait } = this;
+    const { engine } = this.server;
+    const countsKeys = server?.countsKeys?.(args) === true;
+    if (countsKeys && !engine.prepareRead(reader, dbsize, 0, new Args(), null, diskWait))
+      return false;
+    if (!access.hasKeys) return true;
     const found = access.findKeys(args).filter(({ at }) => at < args.count);
     const keys = Args.from(found.map(({ at }) => args.bytes(at)));
-    const { reader } = this;
-    this.server.engine.prepareRead(reader, exists, reader.session.db, keys, null, this.diskWait);
-    return !this.diskWait.isWaiting;
+    return engine.prepareRead(reader, exists, reader.session.db, keys, null, diskWait);
   }
 
   /** The data commands that have been received but not parsed yet. */

@@ -27,27 +27,28 @@ export function runRead(
   db: number,
   wait?: DiskWait,
 ): boolean {
+  const { engine } = server;
+  const { scriptUser } = client;
   const isMonitored = server.monitors.size > 0;
   // A query or a listing may have to wait for more than the disk, so it is shown once it has run.
   const isShownFirst = isMonitored && entry.spec!.group !== "search" && !listsKeys(entry.spec!);
   if (isShownFirst) {
     // A command that has to wait for the disk runs again, and must be shown only once.
-    if (wait !== undefined)
-      server.engine.prepareRead(client, entry.spec!, db, args, client.scriptUser, wait);
-    if (wait?.isWaiting) return false;
+    if (wait !== undefined && !engine.prepareRead(client, entry.spec!, db, args, scriptUser, wait))
+      return false;
     showCommand(server, client, entry, args, db);
   }
   const attempt = isShownFirst ? undefined : wait;
   const calls = server.callsToTime(entry);
   const beginMs = calls > 0 ? server.host.clock.monotonicMs() : 0;
   try {
-    server.engine.read(entry.spec!, db, args, client.reply, client, client.scriptUser, attempt);
+    const outcome = engine.read(entry.spec!, db, args, client.reply, client, scriptUser, attempt);
+    if (outcome === "waiting") return false;
   } catch (error) {
     const text = server.errorText(error);
     server.countError(entry, text);
     client.reply.error(text);
   }
-  if (wait?.isWaiting) return false;
   if (isMonitored && !isShownFirst) showCommand(server, client, entry, args, db);
   if (calls > 0) server.timed(client, entry, args, beginMs, calls);
   return true;

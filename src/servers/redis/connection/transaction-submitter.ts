@@ -106,9 +106,9 @@ export class TransactionSubmitter {
   private defer(commands: Commands, bytes: number): WriteOutcome {
     const { order, diskWait } = this.parts;
     for (const { spec, db, args, user = null } of commands) {
-      if (spec !== null)
-        this.server.engine.prepareRead(this.client, spec, db, args, user, diskWait);
-      if (diskWait.isWaiting) return "waiting";
+      if (spec === null) continue;
+      if (!this.server.engine.prepareRead(this.client, spec, db, args, user, diskWait))
+        return "waiting";
     }
     order.defer({ kind: "transaction", commands }, bytes);
     return "proposed";
