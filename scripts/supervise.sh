@@ -1,7 +1,7 @@
 #!/bin/sh
 # `supervise.sh PROGRAM [ARGUMENT…]` runs a node, and starts it again after a crash or a kill. A
 # node relies on that to get rid of a request that it cannot finish
-# (docs/operations/failed-entries.md). Any other exit status becomes that of this script. SIGTERM
+# (docs/operations/troubleshooting.md). Any other exit status becomes that of this script. SIGTERM
 # and SIGINT stop the node, and SIGHUP is passed on.
 
 # systemd and the runtime of a container do this themselves, and expect the node as their child.

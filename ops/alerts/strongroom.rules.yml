@@ -28,7 +28,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The node cannot follow the log of its cluster, and waits'
-          description: '`strongroom status` shows the reason. Do not empty its data directory. See docs/operations/recovery.md'
+          description: '`strongroom status` shows the reason. Do not empty its data directory. See docs/operations/etcd.md'
       - alert: StrongroomWritesRefused
         expr: 'strongroom_writes_refused > 0'
         for: 1m
@@ -359,7 +359,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The directory etcd of this node lacks groups of the cluster'
-          description: 'Check that all nodes have the same --directory-etcd, and that every group has a leader. See docs/operations/several-etcds.md'
+          description: 'Check that all nodes have the same --directory-etcd, and that every group has a leader. See docs/operations/groups.md'
       - alert: StrongroomEtcdFull
         expr: 'strongroom_cluster_etcd_full * ignoring(group_number) group_left(group_number) strongroom_cluster_info > 0'
         for: 1m

@@ -186,7 +186,7 @@ const rows = {
     endedBy: "time",
     message: "a command has crashed the node repeatedly, and is now blocked for its user",
     remedy:
-      "find the user and the command in the node's log, and see docs/operations/failed-entries.md",
+      "find the user and the command in the node's log, and see docs/operations/troubleshooting.md",
   },
   "control-noop": {
     severity: "warning",
@@ -218,7 +218,7 @@ const rows = {
     message: "the directory etcd contradicts this node's view of the cluster",
     remedy:
       "run `strongroom cluster doctor`, stop the wrong nodes, and see " +
-      "docs/operations/several-etcds.md",
+      "docs/operations/groups.md",
   },
   "directory-unreachable": {
     severity: "warning",
@@ -227,7 +227,7 @@ const rows = {
     message:
       "the directory etcd is not responding; this group continues, but learns nothing about " +
       "the others",
-    remedy: "run `strongroom cluster doctor`, and see docs/operations/several-etcds.md",
+    remedy: "run `strongroom cluster doctor`, and see docs/operations/groups.md",
   },
   "disk-full": {
     severity: "warning",
@@ -257,7 +257,7 @@ const rows = {
     endedBy: "acknowledgement",
     message: "dropped a log entry that could not be applied; no client had received a reply for it",
     remedy:
-      "find its user and command in the node's log, and see docs/operations/failed-entries.md",
+      "find its user and command in the node's log, and see docs/operations/troubleshooting.md",
   },
   "entry-failed": {
     severity: "warning",
@@ -265,7 +265,7 @@ const rows = {
     endedBy: "time",
     message: "the node could not apply a log entry",
     remedy:
-      "find its user and command in the node's log, and see docs/operations/failed-entries.md",
+      "find its user and command in the node's log, and see docs/operations/troubleshooting.md",
   },
   "entry-skipped": {
     severity: "critical",
@@ -274,7 +274,7 @@ const rows = {
     message: "skipped a log entry at an operator's request; its writes are lost",
     remedy:
       "find the entry in the node's log, repeat its writes if you need them, and see " +
-      "docs/operations/failed-entries.md",
+      "docs/operations/troubleshooting.md#skip-the-entry",
   },
   "erasure-blocked": {
     severity: "warning",
@@ -319,7 +319,7 @@ const rows = {
     message: "etcd has no database for this node; the node is waiting",
     remedy:
       "remove the cause in the detail, such as a missing --founders or founders that are not " +
-      "running, or see docs/operations/recovery.md if the cluster has lost its etcd",
+      "running, or see docs/operations/etcd.md if the cluster has lost its etcd",
   },
   "group-setup-waits": {
     severity: "warning",
@@ -334,7 +334,7 @@ const rows = {
     endedBy: "cause",
     message: "the node stopped applying the log",
     remedy:
-      "`strongroom status` shows the entry and the reason; see docs/operations/failed-entries.md",
+      "`strongroom status` shows the entry and the reason; see docs/operations/troubleshooting.md",
   },
   "history-forked": {
     severity: "critical",
@@ -343,7 +343,7 @@ const rows = {
     message:
       "the node has data that is missing from the cluster's history; it is keeping the data and " +
       "waiting",
-    remedy: "copy its data directory before you empty it, and see docs/operations/recovery.md",
+    remedy: "copy its data directory before you empty it, and see docs/operations/etcd.md",
   },
   "index-memory": {
     severity: "warning",
@@ -379,7 +379,9 @@ const rows = {
     area: "encryption",
     endedBy: "cause",
     message: "the token for a KEK could not be renewed; the next start may fail",
-    remedy: "replace the token before it expires, as in docs/operations/kek-vault.md",
+    remedy:
+      "replace the token before it expires, as in " +
+      "docs/operations/key-services.md#vault-and-openbao",
   },
   "kek-unavailable": {
     severity: "warning",
@@ -474,7 +476,7 @@ const rows = {
       "been acknowledged",
     remedy:
       "unless a crash has interrupted that write, check the disk, and see " +
-      "docs/operations/corruption.md",
+      "docs/operations/troubleshooting.md#data-is-corrupted",
   },
   "log-entry-corrupted": {
     severity: "warning",
@@ -482,7 +484,7 @@ const rows = {
     endedBy: "time",
     message:
       "a member of etcd returned a corrupted log entry, so the node used another member's copy",
-    remedy: "check the disks of etcd, and see docs/operations/corruption.md",
+    remedy: "check the disks of etcd, and see docs/operations/troubleshooting.md#data-is-corrupted",
   },
   "log-truncate": {
     severity: "info",
@@ -551,14 +553,14 @@ const rows = {
     area: "service",
     endedBy: "cause",
     message: "a stored record is corrupted",
-    remedy: "run `strongroom verify`, delete no files, and see docs/operations/corruption.md",
+    remedy: "run `strongroom verify`, delete no files, and see docs/operations/troubleshooting.md",
   },
   "recovery-needed": {
     severity: "critical",
     area: "service",
     endedBy: "wait",
     message: "the cluster's log is lost or closed; the node is waiting for `cluster recover`",
-    remedy: "do not empty its data directory, and see docs/operations/recovery.md",
+    remedy: "do not empty its data directory, and see docs/operations/etcd.md",
   },
   "redis-replica-dropped": {
     severity: "warning",
@@ -596,14 +598,14 @@ const rows = {
     endedBy: "wait",
     message:
       "the node is reloading its data, or copying it from another node, to get past a failed entry",
-    remedy: "wait for the node, and see docs/operations/failed-entries.md",
+    remedy: "wait for the node, and see docs/operations/troubleshooting.md#the-node-crashes",
   },
   "rewrite-damaged": {
     severity: "warning",
     area: "encryption",
     endedBy: "time",
     message: "a key rewrite is paused because of corrupted segments",
-    remedy: "see docs/operations/corruption.md, and then resume the rewrite",
+    remedy: "see docs/operations/troubleshooting.md#data-is-corrupted, and then resume the rewrite",
   },
   "rewrite-failed": {
     severity: "warning",
@@ -663,7 +665,7 @@ const rows = {
     area: "service",
     endedBy: "time",
     message: "a store segment cannot be compacted because it is corrupted or unreadable",
-    remedy: "check the disk, and see docs/operations/corruption.md",
+    remedy: "check the disk, and see docs/operations/troubleshooting.md#data-is-corrupted",
   },
   "sidecar-passed-over": {
     severity: "info",
@@ -678,7 +680,7 @@ const rows = {
     area: "encryption",
     endedBy: "time",
     message: "rebuilt encryption/keys.json, which was lost, outdated or corrupted",
-    remedy: "check the disk and who can write to it, and see docs/operations/corruption.md",
+    remedy: "check the disk and who can write to it, and see docs/operations/troubleshooting.md",
   },
   "snapshot-received": {
     severity: "info",
@@ -699,7 +701,7 @@ const rows = {
     area: "service",
     endedBy: "cause",
     message: "a file of the store is corrupted",
-    remedy: "keep the data directory, and see docs/operations/corruption.md",
+    remedy: "keep the data directory, and see docs/operations/troubleshooting.md#data-is-corrupted",
   },
   "store-repair-waits": {
     severity: "critical",
@@ -708,14 +710,14 @@ const rows = {
     message: "the corrupted store cannot be replaced yet, so the node keeps it",
     remedy:
       "keep the data directory, start the other nodes of the group, and see " +
-      "docs/operations/corruption.md",
+      "docs/operations/troubleshooting.md#data-is-corrupted",
   },
   "store-repaired": {
     severity: "warning",
     area: "service",
     endedBy: "time",
     message: "the store was corrupted, and has been repaired",
-    remedy: "check the disk, because it may be failing, and see docs/operations/corruption.md",
+    remedy: "check the disk, because it may be failing, and see docs/operations/troubleshooting.md",
   },
   "store-repairing": {
     severity: "warning",
@@ -767,7 +769,7 @@ const rows = {
     endedBy: "time",
     message: "the node has restarted after a crash outside of a log entry; its data is safe",
     remedy:
-      "find the owner of that work in the node's log, and see docs/operations/failed-entries.md",
+      "find the owner of that work in the node's log, and see docs/operations/troubleshooting.md",
   },
 } satisfies Record<string, AlarmRow>;
 

@@ -62,7 +62,7 @@ function render({ nodes, level, changed }: Outcome, rewrites = false): string[] 
     shrinks(level) &&
       !nodes.every((one) => shrinks(one.level)) &&
       "on a node with less than 512 MiB, that lowers the limits of a request " +
-        "(docs/operations/configuration.md#memory)",
+        "(docs/operations/sizing.md#memory)",
     older.length > 0 && `a higher level needs a newer build on: ${older.map((n) => n.nodeId)}`,
   ].filter((line) => line !== false);
   return [...table, "", ...(lines.length > 0 ? lines : [`level ${level} is the newest one`])];

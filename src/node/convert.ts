@@ -2,7 +2,7 @@
  * `cluster attach` and `cluster detach` convert a stopped node's directory between a single node
  * and a cluster member. Hazard: a crash partway through. The manifest of the local log determines
  * the kind of directory (`directory-kind.ts`), and it changes only while the store contains all
- * entries, so both commands can safely be rerun. See docs/operations/attach-detach.md.
+ * entries, so both commands can safely be rerun. See docs/operations/cluster.md.
  * @module
  */
 

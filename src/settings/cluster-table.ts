@@ -48,7 +48,7 @@ export const clusterSettings = {
     default: undefined,
     defaultText: "--data-dir plus -etcd",
     help: "files of the etcd that `cluster init` or `join` runs",
-    see: "machines.md",
+    see: "cluster.md",
   },
   "etcd-program": {
     kind: "text",
@@ -56,7 +56,7 @@ export const clusterSettings = {
     default: undefined,
     defaultText: "Strongroom's own, or else the one in PATH",
     help: "etcd program that `cluster init` or `join` runs",
-    see: "machines.md#processes-and-files",
+    see: "cluster.md#processes-and-files",
   },
   "cluster-enabled": {
     kind: "choice",
@@ -72,7 +72,7 @@ export const clusterSettings = {
     max: 1000,
     default: undefined,
     help: "number of nodes in the group; this many empty nodes together create a new database",
-    see: "cluster.md#set-up",
+    see: "etcd.md#start-the-nodes",
     node: true,
   },
   group: {
@@ -81,7 +81,7 @@ export const clusterSettings = {
     max: 999,
     default: 0,
     help: "number of the group that this node belongs to",
-    see: "cluster.md#several-groups",
+    see: "groups.md",
   },
   groups: {
     kind: "count",
@@ -97,7 +97,7 @@ export const clusterSettings = {
     default: undefined,
     help: "join only the group with this id, as in `keys status`, and never create a new one",
     details: "The id has 32 hexadecimal digits. `cluster join` sets it.",
-    see: "cluster.md#add-a-node",
+    see: "etcd.md#add-a-node",
     node: true,
     library:
       "Refuse any database other than the one with this id, and never create one. 32 hex " +
@@ -110,7 +110,7 @@ export const clusterSettings = {
     default: 0,
     help: "refuse to run with a peer key below this id; a join token sets it",
     hidden: true,
-    see: "keks.md#after-a-leak",
+    see: "stolen-machine.md",
     node: true,
   },
   "peer-port": {
@@ -225,7 +225,7 @@ export const etcdSettings = {
     default: [],
     defaultText: "--etcd",
     help: "etcd in which groups with different --etcd find each other",
-    see: "several-etcds.md",
+    see: "groups.md#an-etcd-for-each-group",
   },
   "directory-etcd-ca": {
     kind: "text",

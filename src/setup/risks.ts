@@ -86,7 +86,7 @@ export async function placementRisks(
     (shareDisk(file, data) || (backup !== null && shareDisk(file, backup)));
   const replace =
     "move the file to another disk and update --kek. If a copy of the directory exists, also " +
-    "replace the KEK and rotate the data keys (docs/operations/keks.md)";
+    "replace the KEK and rotate the data keys (docs/operations/stolen-machine.md)";
   const found: Found = [
     keyFiles.some((file) => isIn(file, data)) && {
       name: "kek-with-data",
@@ -312,7 +312,7 @@ function memoryRisks({ maySwapInPlaintext, shortage = null }: RiskFacts): Found 
       name: "little-memory",
       level: "serious",
       what: `${shortage}, so the kernel may kill it under load`,
-      todo: "raise the memory limit, and restart (docs/operations/configuration.md#memory)",
+      todo: "raise the memory limit, and restart (docs/operations/sizing.md#memory)",
     },
     maySwapInPlaintext && {
       name: "swap",

@@ -17,10 +17,12 @@ export const user = { name: "app", password: "app-password" };
 export const userRules = `on >${user.password} ~* &* +@all -@dangerous +info`;
 export const servers = [0, 1, 2];
 
-const guide = join(import.meta.dirname, "../../docs/operations/load-balancer.md");
+const guide = join(import.meta.dirname, "../../docs/operations/cluster.md");
 
 /** The configuration in the guide. */
-export const guideConfiguration = readFileSync(guide, "utf8").split("```\n")[1];
+export const guideConfiguration = readFileSync(guide, "utf8")
+  .split("\n### Behind a load balancer\n")[1]
+  .split("```\n")[1];
 
 type Ports = Record<"balancer" | "plain" | "tls" | "health" | "peer" | "etcd" | "etcdPeer", number>;
 

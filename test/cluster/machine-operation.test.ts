@@ -1,5 +1,5 @@
 // Goal: the commands describe failed machines, and a cluster keeps its writes and its backup when
-// it moves to an external etcd and back, as in docs/operations/machines.md.
+// it moves to an external etcd and back, as in docs/operations/cluster.md.
 // Method: one cluster of real processes, which each test leaves to the next.
 // @module-tag salvage
 

@@ -1,4 +1,4 @@
-// Goal: the procedures of docs/operations/several-etcds.md work as written, refuse the mistakes
+// Goal: the procedures of docs/operations/groups.md work as written, refuse the mistakes
 // that the page names, and lose no acknowledged write.
 // Method: one cluster of real processes grows from one etcd to three, under a writer. Each test
 // continues with the cluster that the previous one has left.

@@ -10,7 +10,7 @@ const docs = (...args: string[]) => new Process(["sh", join(root, "scripts/docs.
 
 const firstResults = {
   production: "operations/production",
-  "replace a machine": "operations/machines",
+  "replace a machine": "operations/cluster",
   "rotate keys": "operations/rotate",
   KEK_REPLACED: "errors",
 };

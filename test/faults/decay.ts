@@ -1,6 +1,6 @@
 /**
  * Corrupts the files of one node at a time, and checks that the corruption heals and reaches no
- * other node. An operator acts only where docs/operations/corruption.md requires one, and only
+ * other node. An operator acts only where docs/operations/troubleshooting.md requires one, and only
  * after the node has asked for it.
  * @module
  */

@@ -63,7 +63,7 @@ async function migrated(operator: Operator): Promise<void> {
   await recover(operator);
 }
 
-/** docs/operations/attach-detach.md, or machines.md. The node has already run for years. */
+/** docs/operations/cluster.md. The node has already run for years. */
 async function converted(operator: Operator): Promise<void> {
   const { cluster, choices } = operator;
   cluster.isSingleNode = true;

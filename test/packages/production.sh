@@ -67,7 +67,8 @@ HOME=$PWD MINIO_ROOT_USER=ACCESS_KEY MINIO_ROOT_PASSWORD=SECRET_KEY \
   minio server buckets &>minio.log &
 soon vault secrets enable transit
 vault write -f transit/keys/strongroom >/dev/null
-grep '^ *path "' "$ROOT/docs/operations/kek-vault.md" | vault policy write strongroom - >/dev/null
+grep '^ *path "' "$ROOT/docs/operations/key-services.md" |
+  vault policy write strongroom - >/dev/null
 for n in 1 2; do
   vault token create -policy=strongroom -period=768h -field=token >vault-$n.token
 done

@@ -1,7 +1,7 @@
 /**
  * Pushes that fail inside their log entry: they throw, overrun, hang or kill the process, on all
  * nodes or on some. A poison stays active after the faults have ended, so the cluster must get rid
- * of it on its own, except where docs/operations/failed-entries.md needs an operator.
+ * of it on its own, except where docs/operations/troubleshooting.md needs an operator.
  * @module
  */
 import { StrongroomError } from "../../src/base/errors.ts";

@@ -201,7 +201,7 @@ export const fileErrors = {
     kept: "this node keeps its data and waits, and no node of its group accepts writes",
     todo:
       "start all nodes of this group that have data, then run `strongroom cluster recover " +
-      "--nodes N`, where N is the number of those nodes (see docs/operations/recovery.md)",
+      "--nodes N`, where N is the number of those nodes (see docs/operations/etcd.md)",
   },
   LOG_REPLACED: {
     retryable: false,
@@ -213,7 +213,7 @@ export const fileErrors = {
       "with an external etcd, first check the configured root; " +
       "save those writes with `strongroom cluster detach` on a copy and " +
       "empty the data directory, or make them replace the cluster's history with `strongroom " +
-      "cluster recover --from NODE` (see docs/operations/recovery.md)",
+      "cluster recover --from NODE` (see docs/operations/etcd.md)",
   },
   STORE_FILE_MISSING: {
     retryable: false,
@@ -239,19 +239,24 @@ export const fileErrors = {
     kept: "nothing was changed",
     todo:
       "check the disk. A cluster member repairs itself from another node; on a single node, " +
-      "overwrite or delete the affected keys, or restore a backup (docs/operations/corruption.md)",
+      "overwrite or delete the affected keys, or restore a backup " +
+      "(docs/operations/troubleshooting.md#data-is-corrupted)",
   },
   STORE_FORGED: {
     retryable: false,
     what: "a store file has a valid checksum but fails authentication, so it was probably modified",
     kept: "nothing from the modified part was returned or copied",
-    todo: "find out who can write to the data directory, and see docs/operations/corruption.md",
+    todo:
+      "find out who can write to the data directory, and see " +
+      "docs/operations/troubleshooting.md#data-is-corrupted",
   },
   STORE_REPAIR_WAITS: {
     retryable: true,
     what: "no other node has verified its store, so this node's store is not replaced",
     kept: "this node keeps its files, which may hold the only good copy of some keys",
-    todo: "start or upgrade the other nodes, and see docs/operations/corruption.md",
+    todo:
+      "start or upgrade the other nodes, and see " +
+      "docs/operations/troubleshooting.md#data-is-corrupted",
   },
   STORE_REPAIR_QUEUED: {
     retryable: true,
@@ -297,7 +302,7 @@ export const fileErrors = {
     kept: "the corrupted bytes were not changed, and nothing was returned",
     todo:
       "in a cluster, try again after the node has repaired itself; otherwise overwrite or delete " +
-      "the key, or restore a backup (docs/operations/corruption.md)",
+      "the key, or restore a backup (docs/operations/troubleshooting.md#data-is-corrupted)",
   },
   STORE_RESULT_INCOMPLETE: {
     retryable: false,
@@ -305,7 +310,8 @@ export const fileErrors = {
     kept: "a SCAN has returned all other keys, and they can still be read",
     todo:
       "in a cluster, try again after the node has repaired itself. Otherwise overwrite the key " +
-      "or restore a backup (docs/operations/corruption.md), or accept the loss with " +
+      "or restore a backup " +
+      "(docs/operations/troubleshooting.md#data-is-corrupted), or accept the loss with " +
       "`strongroom health --acknowledge store-corrupted`",
   },
   STORE_KEY_COLLISION: {

@@ -45,7 +45,7 @@ export const machineErrors = {
     kept: "this machine was not added",
     todo:
       "name the machine whose place this one takes with --replace; to grow beyond five machines, " +
-      "divide the data among shard groups (docs/operations/cluster.md#several-groups)",
+      "divide the data among shard groups (docs/operations/groups.md)",
   },
   LOCKOUT_NEEDS_MACHINE: {
     retryable: true,

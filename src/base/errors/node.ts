@@ -103,7 +103,7 @@ export const nodeErrors = {
     kept: "all acknowledged writes are in the log or on other nodes",
     todo:
       "start the other nodes of the cluster, so that this one can copy their data; if none of " +
-      "them is past the entry, see docs/operations/failed-entries.md",
+      "them is past the entry, see docs/operations/troubleshooting.md#the-node-is-halted",
   },
   NODE_RESYNC_NEEDED: {
     retryable: true,

@@ -272,7 +272,7 @@ export const peerErrors = {
     kept: "nothing was changed, and this node keeps its data",
     todo:
       "check --etcd; to move the group, add --old-home URL, or --home-destroyed if that etcd is " +
-      "permanently gone (see docs/operations/several-etcds.md)",
+      "permanently gone (see docs/operations/groups.md)",
   },
   RECOVERY_GROUP_MOVED: {
     retryable: false,
@@ -304,7 +304,7 @@ export const peerErrors = {
     kept: "both sides keep their data, but clients may be sent to either of them",
     todo:
       "stop the nodes that have the wrong --etcd, --group or --etcd-root; if the named key " +
-      "belongs to them, delete it in the directory etcd (see docs/operations/several-etcds.md)",
+      "belongs to them, delete it in the directory etcd (see docs/operations/groups.md)",
   },
   DIRECTORY_INCOMPLETE: {
     retryable: true,
@@ -518,7 +518,7 @@ export const peerErrors = {
     kept: "the log stays closed, and no group has lost any data or slots",
     todo:
       "recover from newer data, or restore all groups to the same time; --give-up-slots deletes " +
-      "this group's keys in those slots, so read docs/operations/recovery.md before you use it",
+      "this group's keys in those slots, so read docs/operations/groups.md before you use it",
   },
   USERS_DIFFER: {
     retryable: false,

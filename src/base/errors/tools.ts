@@ -35,7 +35,7 @@ export const toolErrors = {
     retryable: false,
     what: "the memory limit is too low for a new database or machine, so the kernel would kill it",
     kept: "nothing was opened or written",
-    todo: "raise the memory limit of the container (docs/operations/configuration.md#memory)",
+    todo: "raise the memory limit of the container (docs/operations/sizing.md#memory)",
   },
   CONFIG_UNWRITABLE: {
     retryable: false,

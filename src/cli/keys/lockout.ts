@@ -8,7 +8,7 @@
  * keys are fenced. The join tokens refer to a second set of new peer keys, so every keyring
  * document that such a token accepts comes from a log in which all of this has happened. The
  * authority comes last, because only that step needs every machine. See
- * docs/operations/keks.md.
+ * docs/operations/stolen-machine.md.
  * @module
  */
 

@@ -97,7 +97,7 @@ const advice: Partial<Record<ErrorCode, (machine: Machine, facts: ErrorFacts) =>
   CONFIRMATION_MISSING: (machine) => `if that is acceptable, run ${recoverCommand(machine)}`,
   DATA_DIR_EMPTIED: (machine) =>
     "mount the missing volume; if it is lost, get a token with `strongroom cluster token` on " +
-    `another machine, and run ${rejoinCommand(machine)} (see docs/operations/recovery.md)`,
+    `another machine, and run ${rejoinCommand(machine)} (see docs/operations/cluster.md)`,
   MACHINE_MEMBER_LOST: (machine) =>
     `get a token with \`strongroom cluster token\` on another machine, and run ` +
     `${rejoinCommand(machine)}; if no majority is left, run ${recoverCommand(machine)}`,

@@ -1,6 +1,6 @@
 /**
  * The supervisor of a machine. Each command prepares the member file, from which everything else
- * follows, so it can be repeated after an interruption. See docs/operations/machines.md.
+ * follows, so it can be repeated after an interruption. See docs/operations/cluster.md.
  * @module
  */
 import { isLoopback, isLoopbackEndpoint, parseBind } from "../../base/address.ts";

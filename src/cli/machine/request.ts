@@ -70,7 +70,7 @@ function checkSupported(settings: Settings, address: string): void {
   if (settings.groups > 1 || settings.group > 0 || settings["directory-etcd"].length > 0)
     invalid(
       "several groups need an external etcd. Stop all machines with SIGTERM, and run `serve " +
-        "--etcd URL` on each; see docs/operations/machines.md#move-to-an-external-etcd",
+        "--etcd URL` on each; see docs/operations/etcd.md#move-to-an-external-etcd",
     );
   if (settings["etcd-root"] !== "/strongroom") invalid("etcd-root is only for an external etcd");
   if (settings.encryption !== "on") invalid("a cluster with its own etcd needs encryption on");

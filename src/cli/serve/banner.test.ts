@@ -25,7 +25,7 @@ test("banner: ready only if writes are served; else the reason and a way out", (
   for (const [change, first, resolve] of [
     [{ writesRefused: clock }, /REFUSES WRITES/, /redis-cli -p 7 CONFIG SET clock trusted/],
     [{ writesRefused: "[LOG_DISK_FULL] free space" }, /REFUSES WRITES/, /free space/],
-    [{ state: "halted", haltReason: "entry 5: …" }, /HALTED/, /failed-entries\.md/],
+    [{ state: "halted", haltReason: "entry 5: …" }, /HALTED/, /troubleshooting\.md/],
   ] as const) {
     const printed = lines(change);
     expect(printed[0]).toMatch(first);

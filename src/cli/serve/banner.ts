@@ -81,7 +81,7 @@ export function waitingLines(version: string, { writesRefused }: BannerFacts["st
   return [
     `Strongroom ${version} is WAITING: it accepts no clients`,
     `  reason    ${writesRefused}`,
-    "  resolve   see docs/operations/recovery.md",
+    "  resolve   see docs/operations/etcd.md",
   ];
 }
 
@@ -94,7 +94,7 @@ function stateLines(facts: BannerFacts): string[] {
     return [
       `${name} is HALTED: it refuses all commands`,
       `  reason    ${haltReason}`,
-      "  resolve   see docs/operations/failed-entries.md",
+      "  resolve   see docs/operations/troubleshooting.md#the-node-is-halted",
     ];
   if (writesRefused === undefined) return [`${name} is ready`];
   const clock = parseError(writesRefused)?.code === "NODE_CLOCK_AHEAD";

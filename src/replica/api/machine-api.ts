@@ -1,6 +1,6 @@
 /**
  * A cluster that runs its own etcd consists of machines, each with a node and an etcd member below
- * one supervisor. A machine is named by its node's peer address. See docs/operations/machines.md.
+ * one supervisor. A machine is named by its node's peer address. See docs/operations/cluster.md.
  * @module
  */
 import type { Kek } from "../../control/deks.ts";
@@ -148,7 +148,7 @@ export interface MachineStatus {
   readonly neverLeads?: boolean;
 }
 
-/** docs/operations/machines.md explains each one. */
+/** docs/operations/cluster.md explains each one. */
 export type MachineCondition =
   "up" | "read replica" | "joining" | "node not ready" | "node down" | "not voting" | "down";
 

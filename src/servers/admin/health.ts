@@ -108,7 +108,7 @@ export function kekProblems({ keks, keys, removedKekIds }: KeyringInfo): Problem
       what: "no KEK can open all data after a restart",
       todo:
         "do not stop the node; unless a KEK is only briefly unreachable, run keys rewrap --add " +
-        "with a new one, as in docs/operations/recovery.md",
+        "with a new one, as in docs/operations/keks.md",
     });
   return found;
 }

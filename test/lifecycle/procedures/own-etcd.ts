@@ -1,5 +1,5 @@
 /**
- * The procedures of docs/operations/machines.md, for a cluster made by `cluster init`. As with the
+ * The procedures of docs/operations/cluster.md, for a cluster made by `cluster init`. As with the
  * Debian package, each command runs with `--setup-only`, and the machine then starts with `serve`.
  * @module
  */

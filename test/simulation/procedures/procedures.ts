@@ -92,7 +92,7 @@ function requireNone(opened: readonly string[]): void {
   if (opened.length > 0) throw new Finding("removed KEK works", opened.join(", "));
 }
 
-/** "After a leak" in docs/operations/keks.md, with the steps of `keys lockout`. */
+/** docs/operations/stolen-machine.md, with the steps of `keys lockout`. */
 const lockout: Procedure = {
   async run(cluster) {
     const { id } = await kekOf(cluster)(cluster.keks[0]);

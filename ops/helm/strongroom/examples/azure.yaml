@@ -1,5 +1,5 @@
 # Azure Kubernetes Service: a KEK in Key Vault, with a workload identity. See
-# docs/operations/kek-azure.md.
+# docs/operations/key-services.md.
 kek:
   services:
     - azure:https://example.vault.azure.net/keys/kek1

@@ -1,5 +1,5 @@
 # Google Kubernetes Engine: a KEK in Cloud KMS, with Workload Identity. See
-# docs/operations/kek-gcp.md.
+# docs/operations/key-services.md.
 kek:
   services:
     - gcp:projects/example/locations/europe-west3/keyRings/strongroom/cryptoKeys/kek-1

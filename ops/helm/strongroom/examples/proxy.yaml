@@ -1,6 +1,6 @@
 # A backup to the company's own S3 service, through a forward proxy and with a private certificate
 # authority. The Secret s3-credentials has AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, which may not
-# delete. See docs/operations/network.md.
+# delete. See docs/operations/certificates.md.
 kek:
   existingSecret: strongroom-kek
 backup:

@@ -33,7 +33,7 @@
 {{- $clustered := toString .Values.cluster.enabled }}
 {{- $before := get $installed "strongroom/cluster" | default $clustered }}
 {{- if and (ne $before $clustered) (not .Values.maintenance) }}
-{{- fail (printf "cluster.enabled was %s, and the nodes could not open their data; nothing was changed. Pass all values again, or --reset-then-reuse-values. To convert the data, set maintenance=true and follow docs/operations/attach-detach.md" $before) }}
+{{- fail (printf "cluster.enabled was %s, and the nodes could not open their data; nothing was changed. Pass all values again, or --reset-then-reuse-values. To convert the data, set maintenance=true and follow docs/operations/cluster.md" $before) }}
 {{- end }}
 {{- if .Values.serviceAccount.create }}
 {{- $metadata := include "strongroom.metadata" (list . "node" "" .Values.serviceAccount.annotations) | fromJson }}

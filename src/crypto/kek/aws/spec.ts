@@ -1,7 +1,7 @@
 /**
  * Parses `aws:ARN?…`, the name of a symmetric key in AWS KMS. Aliases are refused: they can be
  * pointed at another key, after which existing DEKs could no longer be unwrapped. See
- * docs/operations/kek-aws.md.
+ * docs/operations/key-services.md.
  * @module
  */
 import { checkParameters, endpointIn, type Refuse, refuserOf } from "../parameters.ts";

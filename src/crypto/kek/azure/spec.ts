@@ -1,7 +1,7 @@
 /**
  * Parses `azure:https://NAME.vault.azure.net/keys/KEY?…`, the name of a key in Azure Key Vault or a
  * Managed HSM. Names with a version are refused, because new wrapped keys would still use the old
- * version after a rotation. See docs/operations/kek-azure.md.
+ * version after a rotation. See docs/operations/key-services.md.
  * @module
  */
 import { checkParameters, endpointIn, fileIn, type Refuse, refuserOf } from "../parameters.ts";

@@ -1,7 +1,7 @@
 /**
  * Parses `gcp:projects/P/locations/L/keyRings/R/cryptoKeys/K?…`, the name of a symmetric key in
  * Google Cloud KMS. Names with a version are refused, because DEKs wrapped by other versions could
- * not be unwrapped. See docs/operations/kek-gcp.md.
+ * not be unwrapped. See docs/operations/key-services.md.
  * @module
  */
 import { checkParameters, endpointIn, type Refuse, refuserOf } from "../parameters.ts";

@@ -108,7 +108,7 @@ function corruptionProblems({ node }: Facts): Found {
     {
       event: "store-corrupted",
       what: `some store segments are corrupted or unreadable, such as ${corruption[0]}`,
-      todo: `${todo}; see docs/operations/corruption.md`,
+      todo: `${todo}; see docs/operations/troubleshooting.md#data-is-corrupted`,
     },
     repair !== undefined && {
       event: "store-repair-waits",

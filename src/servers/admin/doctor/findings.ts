@@ -20,7 +20,7 @@ export function nodeProblems(
       .map(
         (other) =>
           `the histories of ${named(one)} and ${named(other)} have forked: each has writes that ` +
-          "the other lacks. Keep both data directories, and see docs/operations/recovery.md",
+          "the other lacks. Keep both data directories, and see docs/operations/etcd.md",
       ),
   );
   const newest = nodes.find((one) => one.lacks.length === 0);
