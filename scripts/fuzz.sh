@@ -1,5 +1,6 @@
 #!/bin/sh
-# `npm run fuzz -- [--minutes 1] [--seed N] [--sanitize]`: see docs/fuzzing.md, or --help.
+# `npm run fuzz -- [--minutes 1] [--seed N] [--sanitize]`: see
+# docs/development/random-testing.md#fuzzing, or --help.
 set -eu
 here=$(dirname -- "$0")
 sh "$here/install.sh" --tools

@@ -1,6 +1,6 @@
 #!/bin/sh
-# `npm run mutate -- [--again] [--budget-ms N] [FILE…]`: see docs/development/mutation.md. Only this
-# script installs Stryker.
+# `npm run mutate -- [--again] [--budget-ms N] [FILE…]`: see
+# docs/development/testing.md#mutation-testing. Only this script installs Stryker.
 set -eu
 here=$(dirname -- "$0")
 sh "$here/install.sh" --tools

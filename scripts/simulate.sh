@@ -1,5 +1,6 @@
 #!/bin/sh
-# `npm run simulate -- [--seed N] [--count N] [--trace]`: see docs/simulation.md, or --help.
+# `npm run simulate -- [--seed N] [--count N] [--trace]`: see
+# docs/development/random-testing.md#simulation, or --help.
 set -eu
 here=$(dirname -- "$0")
 sh "$here/install.sh" --tools

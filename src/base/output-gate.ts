@@ -4,7 +4,7 @@
  *
  * Sockets send at the end of the tick, and assert that the gate is open. Replies that are promises
  * go through `deliver`. Applying an entry is synchronous, so one gate serves a whole thread.
- * docs/decisions/0120-poison-requests.md.
+ * docs/design/commands.md#poison-requests.
  * @module
  */
 import { assert } from "./assert.ts";

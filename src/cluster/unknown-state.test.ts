@@ -1,5 +1,5 @@
 // Goal: a member whose copy of the replicated state is empty or old decides nothing from it.
-// See docs/decisions/0130-replica-state.md.
+// See docs/architecture.md#the-state-of-a-replica.
 // @module-tag virtual-time
 // @module-tag slow
 

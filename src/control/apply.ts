@@ -38,7 +38,7 @@
  * entry, and the operator gets no error. Had an attacker forged the second entry, its HMAC would be
  * invalid, and every node would halt at it with LOG_ENTRY_FORGED.
  *
- * See docs/decisions/0083-authenticated-history.md and docs/decisions/0043-key-changes.md.
+ * See docs/design/encryption.md#log-authentication and docs/design/keys.md#key-changes.
  * @module
  */
 

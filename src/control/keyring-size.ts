@@ -2,7 +2,7 @@
  * Measures how full the keyring is. Hazard: etcd refuses a keyring document above 1.5 MiB, and a
  * keyring of `keysMax` rows accepts no key ever again, even after retirements. Proposers therefore
  * stop well before either limit, while retiring keys still makes room. See
- * docs/decisions/0043-key-changes.md.
+ * docs/design/keys.md#key-changes.
  * @module
  */
 import { StrongroomError } from "../base/errors.ts";

@@ -34,7 +34,7 @@ function refuse(code: ErrorCode, detail: string): Verdict {
 /**
  * A node that cannot rotate its keys, or has none, stays at the last epoch, because it could never
  * start again otherwise. The salt still gives each incarnation its own subkeys, but the registry no
- * longer recognizes a clone. See docs/decisions/0043-key-changes.md.
+ * longer recognizes a clone. See docs/design/keys.md#key-changes.
  */
 export function mayRepeat({ featureLevel }: ControlState, epoch: number): boolean {
   return epoch === epochMax && hasFeature(featureLevel, "repeated-last-epoch");

@@ -5,7 +5,7 @@
  *
  * The caller writes a counter block in the place of each nonce. Its last four bytes are kept, and
  * must be unique under the key. The construction is our own combination of standard parts. See
- * `NonceKey`, docs/formats/envelope.md and docs/decisions/0007-nonces.md.
+ * `NonceKey`, docs/formats/envelope.md and docs/design/encryption.md#nonces.
  * @module
  */
 import { assert } from "../base/assert.ts";

@@ -2,7 +2,7 @@
  * The mutator gate. Every node of a group applies a change to the keyring, and halts if it cannot
  * save or unwrap the result. The leader therefore checks the preconditions on all running nodes
  * before it proposes a change, whichever node or job asked for it. Nodes that are down or halted
- * apply nothing, so they never prevent an urgent rotation. See docs/decisions/0043-key-changes.md.
+ * apply nothing, so they never prevent an urgent rotation. See docs/design/keys.md#key-changes.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";

@@ -2,7 +2,7 @@
  * Runs key operations one at a time, with a timeout. Each log entry carries the id of its request,
  * and if the history already contains that request, the operation returns the recorded result.
  * Hazard: after a failure an entry may or may not be in the log, so only an applied entry counts.
- * See docs/decisions/0043-key-changes.md.
+ * See docs/design/keys.md#key-changes.
  * @module
  */
 

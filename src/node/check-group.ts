@@ -145,7 +145,7 @@ async function listedNumberOf(options: NodeOptions, own: KeyringFileDocument, de
  * Keeps data that has been through a recovery away from an open log that has not. This node would
  * find that the log lacks its entries, and stop the group. That is right if etcd was restored, but
  * a clone that was given the etcd of its original sees the same, so the operator has to decide.
- * See docs/decisions/0411-backup-fencing.md.
+ * See docs/design/recovery.md#backup-fencing.
  * @throws RECOVERY_NOT_IN_ETCD.
  */
 async function refuseEarlierLog(

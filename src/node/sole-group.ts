@@ -1,7 +1,7 @@
 /**
  * Lifts the limits of a divided cluster from a group that is alone again. It goes by the state
  * rather than by the procedure, because a removal, a detach, a restore and an upgrade can all lead
- * there. See docs/decisions/0430-identity.md.
+ * there. See docs/design/clients.md#standalone-mode.
  * @module
  */
 import { hasFeature } from "../base/feature-level.ts";

@@ -1,7 +1,7 @@
 /**
  * Collects what a log entry changes, and encodes the resulting state as one Redis transaction.
  * Because the state is sent instead of the commands, scripts, random choices, expiry and eviction
- * need no special handling. See docs/decisions/0160-redis-replicas.md.
+ * need no special handling. See docs/design/backup.md#redis-replicas.
  *
  * Hazards: the internal database holds users, secrets and queues, so only its function libraries
  * may be sent. The observer methods run inside a write, where an exception would halt the node.

@@ -2,7 +2,7 @@
  * Serves the Redis replicas of one node from its own applied state, whether it leads or follows.
  * Changes are recorded only from the first replica's request until `repl-backlog-ttl` after the
  * last one has left, so a node without replicas does no work for them. See
- * docs/decisions/0160-redis-replicas.md.
+ * docs/design/backup.md#redis-replicas.
  * @module
  */
 

@@ -5,7 +5,7 @@
  *
  * A node's own option always applies. The leader also stores what the running nodes were given, and
  * a restore marks that as inherited. An inherited value replaces the default until a node is given
- * the option. See docs/decisions/0701-stored-policies.md.
+ * the option. See docs/design/administration.md#stored-policies.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";

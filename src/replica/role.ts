@@ -33,7 +33,7 @@
  * has never been sent. It fails with CLUSTERDOWN once the outcome of the registration is known, and
  * the client can safely send its SET to the next leader.
  *
- * See docs/decisions/0130-replica-state.md.
+ * See docs/architecture.md#the-state-of-a-replica.
  * @module
  */
 

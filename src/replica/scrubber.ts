@@ -6,7 +6,7 @@
  * first writes the records again that it has in its cache.
  *
  * Hazard: corruption that nobody reads outlasts the good copies. See
- * docs/decisions/0401-corruption.md.
+ * docs/design/storage.md#corruption.
  * @module
  */
 import type { StrongroomError } from "../base/errors.ts";

@@ -4,7 +4,7 @@
  * and libuv's pool. The last kind gets a probe, so that an idle member finds out as well.
  *
  * Hazard: all disks of a group may pause together, and a process that waits for a disk cannot exit.
- * So the node keeps running, and only its rank changes. See docs/decisions/0730-who-leads.md.
+ * So the node keeps running, and only its rank changes. See docs/design/replication.md#who-leads.
  * @module
  */
 import type { Job } from "../base/job.ts";

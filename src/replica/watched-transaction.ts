@@ -2,7 +2,7 @@
  * A transaction with watched keys, from EXEC until its reply. The conditions in its log entry can
  * fail although no watched key has changed, for example if a pending write deletes another key of
  * the same bucket. The transaction has then had no effect on any replica, and is proposed again at
- * a position that fewer writes can precede. See docs/decisions/0280-exact-watch.md.
+ * a position that fewer writes can precede. See docs/design/commands.md#watch.
  * @module
  */
 import { absentOrdinal, type Watch } from "../formats/codec/batch.ts";

@@ -1,6 +1,6 @@
 // Goal: no input of a client or a peer stops a node, harms other clients or makes replicas differ.
-// Method: rounds of the fuzzer with fixed seeds (docs/fuzzing.md). Further tests show that it
-// notices a fault, and minimizes the input.
+// Method: rounds of the fuzzer with fixed seeds (docs/development/random-testing.md#fuzzing).
+// Further tests show that it notices a fault, and minimizes the input.
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { sized } from "../../src/platform/testing/sized.ts";
 import { searchCommands } from "../../src/state/commands/search/index.ts";

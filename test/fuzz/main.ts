@@ -1,6 +1,6 @@
 /**
- * `npm run fuzz`: runs rounds until the time is over or one finds a fault (docs/fuzzing.md). Exit
- * status 1: a finding.
+ * `npm run fuzz`: runs rounds until the time is over or one finds a fault
+ * (docs/development/random-testing.md#fuzzing). Exit status 1: a finding.
  * @module
  */
 import { randomInt } from "node:crypto";

@@ -1,13 +1,13 @@
-// Goal: a reader can reach every page of the documentation from its index, every reference to a
-// decision leads to one, and a guide does not burden its reader with older databases.
+// Goal: a reader can reach every page of the documentation from its index, every page that the code
+// names exists, and a guide does not burden its reader with older databases.
 import { posix } from "node:path";
 import { expect, test } from "vitest";
-import { sourceFiles } from "./sources.ts";
+import { anchorsOf, sourceFiles } from "./sources.ts";
 
 test("docs: every page is listed in an index", () => {
   const pages = sourceFiles("docs", [".md"]);
   const indexes = pages.filter(({ path }) =>
-    /^docs\/(formats\/|decisions\/)?README\.md$/.test(path),
+    /^docs\/(README|architecture|formats\/README)\.md$/.test(path),
   );
   const listed = indexes.flatMap(({ path, text }) =>
     [...text.matchAll(/^[-|].*?\]\(([^)#]+)\)/gm)].map(([, to]) =>
@@ -18,15 +18,16 @@ test("docs: every page is listed in an index", () => {
   expect(unlisted).toEqual(["docs/README.md"]);
 });
 
-test("docs: references to decisions name records that exist", () => {
-  const records = sourceFiles("docs/decisions", [".md"]).map(({ path }) => posix.basename(path));
-  const known = new Set([...records, ...records.map((name) => name.slice(0, 4))]);
-  // A path in the folder, a record's file name on its own, or "decision" and a number.
-  const reference =
-    /(?<=decisions\/)[\w-]+(\.md)?|\b0\d{3}-[\w-]+\.md|(?<=decisions?[\s*/#[]+)0\d{3}\b/gi;
+test("docs: the pages and sections that the code names exist", () => {
+  const known = new Set(
+    sourceFiles("docs", [".md"]).flatMap(({ path, text }) => [
+      path,
+      ...anchorsOf(text).map((anchor) => `${path}#${anchor}`),
+    ]),
+  );
   const code = [".ts", ".tsx", ".mjs", ".c", ".h", ".sh", ".proto", ".yml", ".yaml"];
-  const broken = sourceFiles("", [...code, ".md"]).flatMap(({ path, text }) =>
-    (text.match(reference) ?? [])
+  const broken = sourceFiles("", code).flatMap(({ path, text }) =>
+    (text.match(/\bdocs\/[\w/-]+\.md(#[\w-]+)?/g) ?? [])
       .filter((name) => !known.has(name))
       .map((name) => `${path}: ${name}`),
   );
@@ -36,7 +37,7 @@ test("docs: references to decisions name records that exist", () => {
 /** Pages about versions and formats, and pages for contributors. */
 const aboutLevels = [
   ...["CHANGELOG.md", "docs/compatibility.md", "docs/errors.md", "docs/operations/upgrade.md"],
-  ...["docs/decisions/", "docs/development/", "docs/formats/", "docs/simulation.md"],
+  ...["docs/design/", "docs/development/", "docs/formats/"],
 ];
 
 /** Finds "level 2", also across a link or a line break, but not in the output of a command. */

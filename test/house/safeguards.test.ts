@@ -17,20 +17,28 @@ test("safeguards: each one names text that the source still contains", () => {
   expect(missing).toEqual([]);
 });
 
+/** See docs/development/testing.md#safeguards. Tests are given by the beginning of their names. */
+interface Safeguard {
+  readonly evidence: string;
+  /** What the safeguard does, and when that ends. */
+  readonly step: string;
+  readonly fires: readonly string[];
+  readonly staysQuiet: readonly string[];
+}
+
 test("safeguards: each listed one is tested both when it fires and when it stays quiet", () => {
-  const url = new URL("../../docs/development/safeguards.md", import.meta.url);
-  const rows = readFileSync(url, "utf8").match(/^\| (?!Evidence ).*/gm) ?? [];
+  const url = new URL("testdata/safeguards.json", import.meta.url);
+  const byArea: Record<string, Safeguard[]> = JSON.parse(readFileSync(url, "utf8"));
+  const rows = Object.values(byArea).flat();
   const tests = sourceFiles("", [".test.ts", "suite.ts"])
     .map(({ text }) => text.replaceAll("`", '"'))
     .join("");
-  const problems = rows.flatMap((row) => {
-    const [, evidence, , fires = "", staysQuiet = ""] = row.split("|");
-    return [fires, staysQuiet].flatMap((cell) => {
-      const names = [...cell.matchAll(/`([^`]+)`/g)].map(([, name]) => name);
-      if (names.length === 0) return `${evidence.trim()} lacks a test`;
+  const problems = rows.flatMap(({ evidence, fires, staysQuiet }) =>
+    [fires, staysQuiet].flatMap((names) => {
+      if (names.length === 0) return `${evidence} lacks a test`;
       return names.filter((name) => !tests.includes(`"${name}`));
-    });
-  });
+    }),
+  );
   expect(rows).not.toEqual([]);
   expect(problems).toEqual([]);
 });

@@ -39,6 +39,18 @@ export function sourceFiles(folder: string, endings: readonly string[]): SourceF
   return found.sort((a, b) => (a.path < b.path ? -1 : 1));
 }
 
+/** The anchors of a Markdown page's headings, as GitHub derives them. */
+export function anchorsOf(page: string): string[] {
+  // A comment in a block of shell commands looks like a heading.
+  const headings = page.replace(/^```.*?^```/gms, "").match(/^#+ .*/gm) ?? [];
+  return headings.map((heading) =>
+    heading
+      .toLowerCase()
+      .replace(/^#+ |[^\w -]/g, "")
+      .replaceAll(" ", "-"),
+  );
+}
+
 /** True for tests and for suites that several implementations run. They may import anything. */
 export function isTestFile(path: string): boolean {
   return /(\.test\.ts|(^|\/|[.-])suite\.ts)$/.test(path) || /\/(testing|testdata)\//.test(path);

@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { posix } from "node:path";
 import { expect, test } from "vitest";
-import { isTestFile, root, type SourceFile, sourceFiles } from "./sources.ts";
+import { anchorsOf, isTestFile, root, type SourceFile, sourceFiles } from "./sources.ts";
 
 const linesMax = 800;
 const functionLinesMax = 70;
@@ -107,18 +107,8 @@ test("tidy: text is UTF-8, ends with a newline, and has no CR or trailing spaces
 
 test("tidy: links to sections name headings that exist", () => {
   const pages = prose.filter((file) => file.path.endsWith(".md"));
-  const anchorOf = (heading: string): string =>
-    heading
-      .toLowerCase()
-      .replace(/^#+ |[^\w -]/g, "")
-      .replaceAll(" ", "-");
-  // A comment in a block of shell commands looks like a heading.
-  const headingsOf = (text: string): string[] =>
-    text.replace(/^```.*?^```/gms, "").match(/^#+ .*/gm) ?? [];
   const sections = new Set(
-    pages.flatMap(({ path, text }) =>
-      headingsOf(text).map((heading) => `${path}#${anchorOf(heading)}`),
-    ),
+    pages.flatMap(({ path, text }) => anchorsOf(text).map((anchor) => `${path}#${anchor}`)),
   );
   const broken = pages.flatMap(({ path, text }) =>
     [...text.matchAll(/\]\((?!https?:)([^)#\s]*)(#[^)]+)\)/g)]

@@ -1,6 +1,6 @@
 /**
  * Mutation testing of `src/control`. Each mutant faces the tests that reach it, cheapest first,
- * until one fails. See docs/development/mutation.md.
+ * until one fails. See docs/development/testing.md#mutation-testing.
  * @module
  */
 import { once } from "node:events";

@@ -1,5 +1,6 @@
 /**
- * `npm run simulate`: runs seeds of the simulation (docs/simulation.md). Exit status 1: a finding.
+ * `npm run simulate`: runs seeds of the simulation (docs/development/random-testing.md#simulation).
+ * Exit status 1: a finding.
  * @module
  */
 import { randomInt } from "node:crypto";

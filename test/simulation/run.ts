@@ -1,6 +1,6 @@
 /**
  * One run of the simulation: founds a cluster, injects faults and commands while clients work,
- * heals the cluster, and checks it. docs/simulation.md.
+ * heals the cluster, and checks it. docs/development/random-testing.md#simulation.
  * @module
  */
 

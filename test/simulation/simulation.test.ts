@@ -1,5 +1,6 @@
 // Goal: a cluster keeps its promises under faults, commands and attacks, and heals afterwards.
-// Method: runs of the simulation with fixed seeds (docs/simulation.md), in processes of their own.
+// Method: runs of the simulation with fixed seeds (docs/development/random-testing.md#simulation),
+// in processes of their own.
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { expect, test } from "vitest";

@@ -1,7 +1,7 @@
 /**
  * Addresses of keys. Hazard: browsers write their history to disk, so an address must not contain
  * a key name. It has a random token instead, which the node maps to the name in memory. See
- * docs/decisions/0119-console.md.
+ * docs/design/administration.md#the-console.
  * @module
  */
 import { reportFailure } from "../../ui/dialog.tsx";

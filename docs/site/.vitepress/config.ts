@@ -40,7 +40,7 @@ const withoutPrebundling: Plugin = {
  * function's source text, so it cannot use anything outside itself.
  */
 function boostDocument(id: string, _term: string, fields?: Record<string, unknown>): number {
-  const isInternal = /\/(decisions|development|formats)\/|CHANGELOG|architecture/.test(id);
+  const isInternal = /\/(design|development|formats)\/|CHANGELOG|architecture/.test(id);
   const isPageTitle = (fields?.titles as string[] | undefined)?.length === 0;
   return (isInternal ? 0.3 : id.includes("/operations/") ? 1.3 : 1) * (isPageTitle ? 2 : 1);
 }

@@ -14,8 +14,12 @@ interface Entry {
   items?: Entry[];
 }
 
-/** These pages list the other pages of their folder. */
-const folderIndexes = ["docs/formats/README.md", "docs/decisions/README.md"];
+/** These pages list further pages. */
+const folderIndexes = ["docs/formats/README.md", "docs/architecture.md"];
+
+/** The architecture's tables also link to pages that are not its chapters. */
+const isListed = (index: string, target: string): boolean =>
+  index !== "docs/architecture.md" || /^design\//.test(target);
 
 /** Reads the headings of an index page, and the links to pages in its lists and tables. */
 function entriesOf(index: string): Entry[] {
@@ -29,7 +33,7 @@ function entriesOf(index: string): Entry[] {
       open.length = marks.length - 1;
       open.at(-1)?.push({ text: heading, collapsed: true, items });
       open.push(items);
-    } else if (target !== undefined)
+    } else if (target !== undefined && isListed(index, target))
       open.at(-1)?.push(pageEntry(text, posix.join(posix.dirname(index), target)));
   }
   return top.filter(({ items }) => items?.length !== 0);
@@ -37,9 +41,9 @@ function entriesOf(index: string): Entry[] {
 
 function pageEntry(text: string, path: string): Entry {
   const entry = { text: text.replaceAll("`", ""), link: `/${path.replace(/\.md$/, "")}` };
-  return folderIndexes.includes(path)
-    ? { ...entry, collapsed: true, items: entriesOf(path) }
-    : entry;
+  if (!folderIndexes.includes(path)) return entry;
+  const items = entriesOf(path).flatMap((one) => one.items ?? one);
+  return { ...entry, collapsed: true, items };
 }
 
 export const sidebar = entriesOf("docs/README.md").map((part, n) => ({

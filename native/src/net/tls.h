@@ -1,7 +1,7 @@
 /*
  * The server side of TLS on a non-blocking socket: tls_context.c configures OpenSSL, tls.c runs one
  * connection, and tls_wire.c moves its ciphertext. Only OpenSSL parses what a client sends. See
- * docs/decisions/0460-tls.md.
+ * docs/design/encryption.md#tls.
  */
 #ifndef STRONGROOM_TLS_H
 #define STRONGROOM_TLS_H

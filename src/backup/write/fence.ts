@@ -11,7 +11,7 @@
  *
  * The log also stops if etcd has been restored to a state that is older than the backup.
  *
- * See docs/decisions/0411-backup-fencing.md.
+ * See docs/design/recovery.md#backup-fencing.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";

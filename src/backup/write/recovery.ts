@@ -1,7 +1,7 @@
 /**
  * Compares the node chosen for a recovery with the backup. Hazard: if the most up-to-date nodes are
  * lost together with etcd, the backup has the only copy of some acknowledged writes, and the
- * cluster would continue without them. See docs/decisions/0104-recovery.md.
+ * cluster would continue without them. See docs/design/recovery.md#recovering-a-group.
  * @module
  */
 import { equalBytes } from "../../base/bytes.ts";

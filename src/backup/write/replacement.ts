@@ -8,7 +8,7 @@
  * only its backup was silent, it raises an alarm. The log of a cluster is never stopped, so one
  * start with `--backup-new-timeline` undoes a wrong guess.
  *
- * See docs/decisions/0411-backup-fencing.md.
+ * See docs/design/recovery.md#backup-fencing.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";

@@ -7,7 +7,7 @@
  * of a copy if the group has begun a writer epoch since, which the replicated rows show even after
  * a restart. Otherwise, two facts tie a recovery to the group's own destination: it found the
  * group's timeline there, and the group has last written to the same address. Without either, it
- * does not count. See docs/decisions/0411-backup-fencing.md.
+ * does not count. See docs/design/recovery.md#backup-fencing.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";

@@ -1,6 +1,6 @@
 /**
  * Compares a group with the head of its timeline. Hazard: an outdated copy of the data, or a clone,
- * would continue the timeline with a different history. See docs/decisions/0107-backup.md.
+ * would continue the timeline with a different history. See docs/design/backup.md#the-backup.
  * @module
  */
 

@@ -4,7 +4,7 @@
  *
  * Each step depends only on the current owners and narrows the gap between two groups. The plan
  * therefore ends, and planning again after it finds nothing to do.
- * See docs/decisions/0101-slot-migration.md.
+ * See docs/design/groups.md#slot-migration.
  * @module
  */
 import { formatSlots, parseSlots, slotCount } from "../../base/slots.ts";

@@ -5,7 +5,7 @@
  * Hazard: the packages, and the image up to 1.0.0-rc.4, keep the data in /var/lib/strongroom. An
  * engine creates an anonymous volume at each of the two paths where the operator mounts nothing, so
  * the wrong choice would start an empty database, and lose it with the container. See
- * docs/decisions/0740-image-conventions.md.
+ * docs/design/packaging.md#the-image.
  * @module
  */
 import { dirname, join, relative, resolve } from "node:path";

@@ -3,7 +3,7 @@
  * the comparison exactly (`backup/write/recovery.ts`), but by then the machine has left its
  * cluster. Hazard: lost machines that are only cut off still have a quorum. To them, the recovered
  * cluster would look like a copy, so both would accept writes from then on.
- * See docs/decisions/0411-backup-fencing.md.
+ * See docs/design/recovery.md#backup-fencing.
  * @module
  */
 import { describeAuthor } from "../../backup/read/authorship.ts";

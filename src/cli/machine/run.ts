@@ -1,6 +1,6 @@
 /**
  * Runs a machine's etcd member and its node as siblings, and completes a join in the meantime. The
- * node starts only once the member is part of a quorum. See docs/decisions/0330-own-etcd.md.
+ * node starts only once the member is part of a quorum. See docs/design/recovery.md#own-etcd.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";

@@ -3,7 +3,7 @@
  * may have writes that another lacks, in its store or in its etcd member's files; and a recovery on
  * each of them would create two clusters. The command therefore runs on all of them. Each one stops
  * its machine and reads its own files, so that all compare the same positions, and none needs a
- * quorum. See docs/decisions/0330-own-etcd.md.
+ * quorum. See docs/design/recovery.md#own-etcd.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";

@@ -3,7 +3,7 @@
  * apply entries. The node hashes all Redis keys in short steps, tracks the keys that change in the
  * meantime, and hashes those again right after it has applied the chosen entry. Hazard: the nodes'
  * clocks differ, so whether a key has expired is judged by the timestamp in the log, not by the
- * local clock. See docs/decisions/0106-healing-and-health.md.
+ * local clock. See docs/design/replication.md#health.
  *
  * The computation needs memory for each Redis key, so a large database is hashed one range of keys
  * at a time.

@@ -7,7 +7,8 @@
  * database. Such a duplicate must not overwrite the group's entry in the directory etcd. Also, once
  * `cluster recover` has moved a group to a new etcd, the log in the old etcd must not accept
  * writes. Because an attacker may control the directory etcd, a node stops writes to its log only
- * if it can authenticate the document that shows the move. See docs/decisions/0180-directory.md.
+ * if it can authenticate the document that shows the move. See
+ * docs/design/groups.md#the-directory-etcd.
  * @module
  */
 import { assert } from "../../base/assert.ts";

@@ -12,7 +12,7 @@
  * - The source must be a group that owns hash slots and is not pending itself. A removed group is
  *   therefore never a source, and in a new cluster, everything is copied from group 0.
  *
- * See docs/decisions/0100-groups.md.
+ * See docs/design/groups.md#groups-and-slots.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";

@@ -5,7 +5,8 @@
  *
  * The mark must go into the etcd that holds the group's current log (its *home*). Hazard: an etcd
  * that the group has left, or that holds a restored copy, also has authentic keys of the group, but
- * fencing the log there would not stop the running group. See docs/decisions/0180-directory.md.
+ * fencing the log there would not stop the running group. See
+ * docs/design/groups.md#the-directory-etcd.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";

@@ -8,7 +8,7 @@
  * Hazard: an old peer key may have leaked. A peer key is therefore dropped as soon as a newer one
  * is known to be active. For the same reason, a starting node trusts no other group until it has
  * applied its own group's log, which records the oldest acceptable peer key of each group. See
- * docs/decisions/0102-untrusted-etcd.md.
+ * docs/design/replication.md#untrusted-etcd.
  * @module
  */
 import { assert } from "../../base/assert.ts";

@@ -8,7 +8,7 @@
  * and a machine counts as slow only if its shortest recent delay is far longer than another
  * machine's longest.
  *
- * See docs/decisions/0730-who-leads.md.
+ * See docs/design/replication.md#who-leads.
  * @module
  */
 import type { Alarm } from "../../base/alarm.ts";

@@ -18,7 +18,7 @@
  * reading the log, and answers each batch of writes once it knows whether that batch was committed.
  * An encryption key that stayed in use after a loss of leadership could repeat a nonce, so the node
  * derives a new key from a new salt each time that it becomes the leader, and registers it in the
- * log. See docs/decisions/0092-cluster-node.md.
+ * log. See docs/design/replication.md#roles.
  * @module
  */
 

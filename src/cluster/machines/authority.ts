@@ -3,7 +3,7 @@
  * of replacing etcd's certificate authority. The machines switch one at a time, and any of them may
  * stop in between. A machine therefore presents a certificate chain that also leads to the old
  * authority, for as long as another machine may trust only that one. See
- * docs/decisions/0470-authority-rollover.md.
+ * docs/design/recovery.md#authority-rollover.
  * @module
  */
 import { splitAddress } from "../../base/address.ts";

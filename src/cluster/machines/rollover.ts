@@ -5,7 +5,7 @@
  * derived from the machines' configuration files, so any node can continue after an interruption.
  * An attacker with an old certificate can read etcd until the last restart, so the new authority's
  * secret never passes through etcd: it is sent directly between nodes, encrypted by the KEKs. See
- * docs/decisions/0470-authority-rollover.md.
+ * docs/design/recovery.md#authority-rollover.
  * @module
  */
 import { createHmac } from "node:crypto";

@@ -3,7 +3,7 @@
  * in which all groups of a cluster find each other. Hazard: the group may already exist, or even be
  * running, with its log in another etcd, and its hash slots would then have two owners. Most of
  * what these checks read is not authenticated, which is acceptable because a forgery can only delay
- * the creation or recovery. See docs/decisions/0180-directory.md.
+ * the creation or recovery. See docs/design/groups.md#the-directory-etcd.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";

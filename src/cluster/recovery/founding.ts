@@ -2,7 +2,7 @@
  * Lets empty nodes create a new database. Hazard: after etcd has lost its data, an empty node
  * cannot tell that the database still exists on other nodes' disks. A database is therefore created
  * only when `--founders` empty nodes agree. If that is the size of the group, a single surviving
- * disk prevents the creation. See docs/decisions/0104-recovery.md.
+ * disk prevents the creation. See docs/design/recovery.md#recovering-a-group.
  * @module
  */
 

@@ -2,7 +2,7 @@
  * Compares this node's data with the group's log in etcd. Hazard: etcd can lose entries, for
  * example if it is restored from a backup, and another node can then write different entries at the
  * same log indexes. This node's store may then be the only copy of the lost writes, which clients
- * have seen acknowledged. See docs/decisions/0104-recovery.md.
+ * have seen acknowledged. See docs/design/recovery.md#recovering-a-group.
  * @module
  */
 

@@ -8,7 +8,8 @@
  * 4. Restart the log from the data of the node that has all the writes of the others.
  *
  * The recovery advances only when the operator's command polls this node, so it stops when the
- * command does. Nothing is deleted before the last step. See docs/decisions/0104-recovery.md.
+ * command does. Nothing is deleted before the last step. See
+ * docs/design/recovery.md#recovering-a-group.
  * @module
  */
 

@@ -4,7 +4,7 @@
  * group would then serve slots that it has handed over, or lack those that it has received. The
  * groups publish their slots in an etcd that they share (the directory etcd). Those records are not
  * authenticated, so they can stop a recovery, but a group gives up a slot only if the operator
- * names it with `--give-up-slots`. See docs/decisions/0180-directory.md.
+ * names it with `--give-up-slots`. See docs/design/groups.md#the-directory-etcd.
  * @module
  */
 import { assert } from "../../base/assert.ts";

@@ -7,7 +7,7 @@
  * Hazard: if etcd has lost log entries, this node's store may be the only copy of acknowledged
  * writes. The store may therefore be replaced only by a copy from a node that has all those writes.
  * Likewise, the node's file of encryption keys is changed only once the log is known to match the
- * store. See docs/decisions/0104-recovery.md.
+ * store. See docs/design/recovery.md#recovering-a-group.
  * @module
  */
 

@@ -6,7 +6,7 @@
  * outdated store may hold the last good copy of a record. The node therefore keeps its store until
  * the sender has verified its own store and has permitted the copy (see `snapshot/turns.ts`). While
  * it waits, the node keeps trying to read its own store, in case the fault was temporary. See
- * docs/decisions/0401-corruption.md.
+ * docs/design/storage.md#corruption.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";

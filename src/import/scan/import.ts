@@ -1,6 +1,6 @@
 /**
  * Imports from a server or cluster that allows only the commands of ordinary clients, as hosted
- * services do. docs/decisions/0097-import.md explains when its result is exact.
+ * services do. docs/design/backup.md#the-import explains when its result is exact.
  * @module
  */
 import { setTimeout as delay } from "node:timers/promises";

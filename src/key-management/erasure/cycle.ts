@@ -2,7 +2,7 @@
  * The cycle that removes deleted data from the files of all nodes, by re-encrypting the live data
  * under new keys and destroying the old ones. The leader runs it. The current step is a replicated
  * row and every step is idempotent, so a new leader can resume it. See
- * docs/decisions/0108-erasure.md.
+ * docs/design/keys.md#erasure.
  *
  * Hazard: a record that has been deleted, but is still live in some node's store, would be copied
  * to the new key. The keys are therefore rotated only after every node has flushed its deletions.

@@ -6,7 +6,7 @@
  *
  * Hazards: a member does not respond while it is defragmented, so all others must be up and little
  * data may be live. The work never blocks a cycle, whose deadline does not depend on etcd. Only a
- * search of every machine's files counts as evidence. See docs/decisions/0108-erasure.md.
+ * search of every machine's files counts as evidence. See docs/design/keys.md#erasure.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../base/errors.ts";

@@ -2,7 +2,7 @@
  * What an erasure has not reached. Hazard: etcd's files keep old log entries together with their
  * wrapped keys, so a KEK of that time still decrypts erased data. Every report takes this from the
  * certificates, and from the later searches of own-etcd.ts, so that none claims more than they do.
- * See docs/decisions/0108-erasure.md.
+ * See docs/design/keys.md#erasure.
  * @module
  */
 import type { Statement } from "./certificate.ts";

@@ -1,7 +1,7 @@
 /**
  * Reads keys as they were at an earlier time, for a running node. It replays the backup of each
  * group that held them into a temporary folder of the data directory, which only this process can
- * read. See docs/decisions/0191-past-keys.md.
+ * read. See docs/design/backup.md#earlier-values.
  * @module
  */
 

@@ -3,7 +3,7 @@
  * after it. The data keys come from the backup's writer epochs, so the KEKs from that time are not
  * needed. The entries go straight from the backup to the state machine and are flushed like a
  * follower's, which bounds memory. The directory's own log begins after them. See
- * docs/decisions/0112-restore.md.
+ * docs/design/backup.md#restores.
  * @module
  */
 

@@ -11,7 +11,7 @@
  * record has been pruned, so it begins to download a base backup. If the first site and the
  * destination are lost at that moment, the old copy can still be promoted.
  *
- * See docs/decisions/0680-standby.md.
+ * See docs/design/backup.md#standbys.
  * @module
  */
 import { describeTimeline } from "../../backup/read/authorship.ts";

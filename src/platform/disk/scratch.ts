@@ -4,7 +4,7 @@
  * below one directory is therefore encrypted again, under a key that is not stored with it.
  *
  * The header of a file is `salt (16) | key check (32) | zeros`, and the key of the file is derived
- * from the salt. See docs/decisions/0191-past-keys.md.
+ * from the salt. See docs/design/backup.md#earlier-values.
  * @module
  */
 import { createHmac } from "node:crypto";

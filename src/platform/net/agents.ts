@@ -1,7 +1,7 @@
 /**
  * The HTTP agents for all clients of outside services, so that they agree on the proxy and on the
  * trusted authorities. HTTPS passes through a proxy in a CONNECT tunnel (RFC 9110, section 9.3.6),
- * and the service's certificate is verified as usual. See docs/decisions/0460-tls.md.
+ * and the service's certificate is verified as usual. See docs/design/encryption.md#tls.
  * @module
  */
 

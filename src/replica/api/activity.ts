@@ -1,7 +1,7 @@
 /**
  * Names the work that the main thread is doing, so that a hang or a crash is attributed to its
  * owner. Work nests: a log entry delivers an event, and a query advances its index. The innermost
- * work is responsible. See docs/decisions/0120-poison-requests.md.
+ * work is responsible. See docs/design/commands.md#poison-requests.
  *
  *     const outer = activity.enter(workKind.job, nameTag(name));
  *     try { … } finally { activity.leave(outer); }

@@ -1,6 +1,6 @@
 /**
  * Lets a client wait for records on disk while the node serves other clients. See
- * docs/decisions/0114-cold-reads.md.
+ * docs/design/data-path.md#cold-reads.
  * @module
  */
 import type { Args } from "../../state/commands/args.ts";

@@ -1,6 +1,6 @@
 /**
  * The read barrier for the ACL users, which every port passes before it trusts a login. See
- * docs/decisions/0098-users-and-logins.md.
+ * docs/design/clients.md#logins.
  * @module
  */
 import type { StrongroomError } from "../../base/errors.ts";

@@ -2,7 +2,7 @@
  * Performs the effects of control entries. The effects must be durable before the entry counts as
  * applied, for its proposer and for the store. The executor unwraps new DEKs into the keystore,
  * writes the keyring file, and then drops retired keys. Later commands wait only for the first step
- * (docs/decisions/0043-key-changes.md). The executor retries while a KEK service is unreachable or
+ * (docs/design/keys.md#key-changes). The executor retries while a KEK service is unreachable or
  * the disk is full. Every other error halts the group.
  * @module
  */

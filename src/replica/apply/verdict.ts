@@ -2,7 +2,7 @@
  * Determines from the log whether an entry is valid or was dropped. A proposer has at most two
  * entries in flight, so the next two entries are enough. The first registration after the entry
  * decides: the entry is dropped if that registration's `cutFrom` refers to it or to the entry
- * before it. See docs/decisions/0120-poison-requests.md.
+ * before it. See docs/design/commands.md#poison-requests.
  * @module
  */
 import { equalBytes } from "../../base/bytes.ts";

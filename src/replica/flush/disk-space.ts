@@ -5,7 +5,7 @@
  *
  * While the volume has little free space, the reserve is a file of zeros, so that other programs
  * cannot take the space. The node deletes the file when it needs the space, and recreates it before
- * it resumes accepting ordinary writes. See decision 0090.
+ * it resumes accepting ordinary writes. See docs/design/storage.md#disk-reserve.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";

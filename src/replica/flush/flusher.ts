@@ -33,7 +33,7 @@
  * space. After any other write error, the flusher stops and the group halts, because it is unknown
  * what is durable. The next start replays the log from the last commit.
  *
- * See docs/decisions/0005-log-structured-store.md.
+ * See docs/design/storage.md#the-store.
  * @module
  */
 

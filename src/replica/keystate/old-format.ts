@@ -1,7 +1,7 @@
 /**
  * Finds what remains from before the feature level at which files hide their structure. A key that
  * was activated after that level has only opaque segments or padded entries, so replacing and
- * rewriting the older keys completes the upgrade. See docs/decisions/0450-opaque-files.md.
+ * rewriting the older keys completes the upgrade. See docs/design/encryption.md#opaque-files.
  * @module
  */
 import { hasFeature, levelOf } from "../../base/feature-level.ts";

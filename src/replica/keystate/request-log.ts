@@ -3,7 +3,7 @@
  * are not log entries, so each one gets a local row, in the same commit as its change. A repeated
  * request id returns the first result, even after a kill. Hazard: a client that missed the reply to
  * a pause request resends it long after the re-encryption was resumed.
- * See docs/decisions/0043-key-changes.md.
+ * See docs/design/keys.md#key-changes.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";

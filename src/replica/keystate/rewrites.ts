@@ -2,7 +2,7 @@
  * Re-encrypts all data under an old key. An operator starts, pauses, throttles and cancels a
  * rewrite while the node is serving. A request is durable before it takes effect, and the rewrite
  * continues after a restart. For a log key, a flush and a truncation of the log suffice. See
- * docs/decisions/0039-rewriting-a-key.md.
+ * docs/design/keys.md#re-encryption.
  * @module
  */
 import type { Alarm } from "../../base/alarm.ts";

@@ -2,7 +2,7 @@
  * Gives the store its keys: the active storage key, and subkeys and MAC keys of every key that the
  * node holds. New segments use the epoch of this incarnation, whose registration is durable before
  * them. Only a long replay writes without one. Its nonces are still unique, because every segment
- * has its own random salt and subkey. See docs/decisions/0370-log-retention.md.
+ * has its own random salt and subkey. See docs/design/replication.md#log-retention.
  * @module
  */
 

@@ -6,7 +6,7 @@
  *
  * A collection with a corrupted page therefore accepts only writes whose dry run is exact. The
  * check keeps no page in memory, and takes a bounded share of the time. For a very large collection
- * it continues with later writes. See docs/decisions/0080-load-before-propose.md.
+ * it continues with later writes. See docs/design/data-path.md#dry-runs.
  * @module
  */
 import { isStrongroomError } from "../../base/errors.ts";

@@ -11,7 +11,7 @@
  * - While a step is in doubt, the true time may be as late as `latestMs`. Reads of keys that
  *   expire in between fail, because neither the value nor nil could be taken back.
  *
- * See docs/decisions/0390-group-time.md.
+ * See docs/design/data-path.md#group-time.
  * @module
  */
 import type { Alarm } from "../../base/alarm.ts";

@@ -2,7 +2,7 @@
  * Determines the time that the wall clocks of a group support. A single node is a group of one.
  * Hazard: the group's time never goes back, so a jump to a wrong clock deletes keys for good. In
  * case of doubt, the result is therefore the running time, which is the last known time plus what
- * has since elapsed on the monotonic clock. See docs/decisions/0390-group-time.md.
+ * has since elapsed on the monotonic clock. See docs/design/data-path.md#group-time.
  * @module
  */
 import type { ClockBallot, ClockVote } from "../../storage/log/cluster-log.ts";

@@ -1,7 +1,7 @@
 /**
  * Keeps applications away from a database that an import is still filling. Hazard: they would read
  * incomplete data and keys that should have expired, and the import would overwrite their writes.
- * See docs/decisions/0097-import.md.
+ * See docs/design/backup.md#the-import.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";

@@ -4,7 +4,7 @@
  * names.
  *
  * Hazard: a listing holds its names in memory, so only one runs at a time, and it ends when its
- * client is gone. See docs/decisions/0114-cold-reads.md.
+ * client is gone. See docs/design/data-path.md#cold-reads.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";

@@ -1,7 +1,7 @@
 /**
  * The time of reads. Hazard: a write takes effect at the time of its entry, so a pending write can
  * still renew a key whose deadline has passed since then. A read that reported the key as expired
- * would see it return. See docs/decisions/0391-time-of-reads.md.
+ * would see it return. See docs/design/data-path.md#the-time-of-a-read.
  * @module
  */
 import type { Clock } from "../../base/ports.ts";

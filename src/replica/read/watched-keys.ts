@@ -3,7 +3,7 @@
  * definition of a change. This is not replicated state: the log entry of a transaction has
  * conditions that cover only the writes which were still pending when it was proposed. Hazard:
  * applications take an aborted EXEC as proof of another client's write, so an uncertain answer must
- * be an error. See docs/decisions/0280-exact-watch.md.
+ * be an error. See docs/design/commands.md#watch.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";

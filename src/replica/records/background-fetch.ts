@@ -1,6 +1,6 @@
 /**
  * Keeps the disk reads of the node's own work off the main thread. The work first looks at its
- * records, and is deferred while other threads fetch them. See docs/decisions/0114-cold-reads.md.
+ * records, and is deferred while other threads fetch them. See docs/design/data-path.md#cold-reads.
  * @module
  */
 import { isStrongroomError } from "../../base/errors.ts";

@@ -2,7 +2,7 @@
  * Makes listings and queries fail if a corrupted record may be missing from their results, until an
  * operator accepts the loss. Hazard: the name in such a record is unreadable too, so a copy or a
  * cleanup would miss the key unnoticed. Failing at once would hide the readable keys instead.
- * See docs/decisions/0401-corruption.md.
+ * See docs/design/storage.md#corruption.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";

@@ -2,7 +2,7 @@
  * Decides which index definitions a node compiles. The leader refuses a change that does not fit
  * before it proposes it. Hazard: the catalog can exceed the limits all the same, through concurrent
  * changes, a leader with more memory or an earlier release, and the node must still start. So each
- * node also applies them to the stored catalog. See docs/decisions/0172-search-indexes.md.
+ * node also applies them to the stored catalog. See docs/design/search.md#indexes.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";

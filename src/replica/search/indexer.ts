@@ -2,7 +2,7 @@
  * Keeps this node's indexes equal to the replicated definitions and to the data. It observes the
  * keys that log entries change, and indexes them afterwards in short slices. Hazard: the observer
  * also sees the other databases, including the internal one with the users' credentials, so it
- * accepts only the keyspace of database 0. See docs/decisions/0172-search-indexes.md.
+ * accepts only the keyspace of database 0. See docs/design/search.md#indexes.
  * @module
  */
 

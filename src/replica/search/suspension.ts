@@ -1,7 +1,7 @@
 /**
  * Decides which indexes this node does not build. Hazard: a client can define hundreds of harmful
  * indexes, and each must not cost two restarts of its own. So the suspension widens as the crashes
- * continue. See docs/decisions/0120-poison-requests.md.
+ * continue. See docs/design/commands.md#poison-requests.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";

@@ -3,7 +3,7 @@
  * server. The choice, `cluster-enabled`, is stored with the slot rows.
  *
  * Hazard: some clients derive their key names from the mode that they detect, so all nodes must
- * agree on it, and only the operator may change it. See docs/decisions/0430-identity.md.
+ * agree on it, and only the operator may change it. See docs/design/clients.md#standalone-mode.
  * @module
  */
 import { hasFeature } from "../../base/feature-level.ts";

@@ -1,7 +1,7 @@
 /**
  * Keeps the last `KnownState` of a replica while its successor catches up. Hazard: the clients of a
  * member stay connected while it replaces its store, and an empty store looks like a new database.
- * See docs/decisions/0130-replica-state.md.
+ * See docs/architecture.md#the-state-of-a-replica.
  * @module
  */
 import type { KnownState } from "../api/settings-api.ts";

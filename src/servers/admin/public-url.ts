@@ -1,7 +1,8 @@
 /**
  * The address at which browsers reach the admin port through a reverse proxy. It comes only from
  * `--admin-url`. Hazard: any client can send `X-Forwarded-…` headers, so they never decide which
- * host or origin is accepted, and never grant a right. See docs/decisions/0119-console.md.
+ * host or origin is accepted, and never grant a right. See
+ * docs/design/administration.md#the-console.
  * @module
  */
 import type { IncomingHttpHeaders } from "node:http";

@@ -1,7 +1,7 @@
 /**
  * Opens the sentinel port. Hazard: many clients cannot send a password to a sentinel, so this port
  * may be open to people who have no access to the data. Their requests and replies therefore have
- * small limits. See docs/decisions/0155-sentinel-port.md.
+ * small limits. See docs/design/clients.md#the-sentinel-port.
  * @module
  */
 import type { RedisServer } from "../redis/server/server.ts";

@@ -1,7 +1,7 @@
 /**
  * Accepts TLS clients, with the addon's sockets or with `node:tls`. If there are too many clients,
  * the socket is closed without a message, as in Redis, because a message would have to be
- * encrypted. See docs/decisions/0460-tls.md.
+ * encrypted. See docs/design/encryption.md#tls.
  * @module
  */
 

@@ -5,7 +5,7 @@
  *
  * A link renews its session keys by moving to a new TLS connection. Each side ends its output on
  * the old one with `moved`, and reads the new one only after the other's `moved`, so that no frame
- * is lost or overtaken. See docs/decisions/0460-tls.md.
+ * is lost or overtaken. See docs/design/encryption.md#tls.
  * @module
  */
 import { timingSafeEqual } from "node:crypto";

@@ -1,6 +1,6 @@
 /**
  * Lets a server command reach the other nodes of its group, because a load balancer spreads an
- * application's connections over all of them. See docs/decisions/0440-one-session.md.
+ * application's connections over all of them. See docs/design/clients.md#connection-state.
  *
  * The client's own node checks the permissions and writes the audit record. Hazard: a command's
  * arguments are valid only until it first waits, and a command inside EXEC cannot wait at all.

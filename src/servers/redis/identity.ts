@@ -1,6 +1,6 @@
 /**
  * The mode and the role that INFO and HELLO report, from which clients decide how to use a node.
- * See docs/decisions/0430-identity.md.
+ * See docs/design/clients.md#standalone-mode.
  * @module
  */
 import type { ServerContext } from "./context.ts";

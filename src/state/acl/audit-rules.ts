@@ -2,7 +2,7 @@
  * The rules that select which accesses to data the audit log records. A rule is a disabled ACL user
  * with a name such as `audit:*` or `audit:support-*`. The rest of its name is a pattern of users,
  * and its key patterns select the keys. Like any user, it is replicated, encrypted and backed up,
- * and Redis can load it. See docs/decisions/0089-audit-log.md.
+ * and Redis can load it. See docs/design/administration.md#the-audit-log.
  * @module
  */
 import { readsAndWrites } from "./access.ts";

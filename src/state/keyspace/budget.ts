@@ -4,7 +4,7 @@
  *
  * Both counts affect replies, so they must be the same on every replica. They are derived from
  * arguments, keys and elements, never from pages, the cache, replies or events. Only databases,
- * views and commands charge the budget. See docs/decisions/0103-work-budget.md.
+ * views and commands charge the budget. See docs/design/commands.md#work-budget.
  * @module
  */
 import { StrongroomError } from "../../base/errors.ts";

@@ -7,7 +7,7 @@
  *     const outer = execution.enter("read", nowMs, budget);
  *     try { … } finally { execution.leave(outer); }
  *
- * See docs/architecture.md#execution-modes.
+ * See docs/design/data-path.md#execution-modes.
  * @module
  */
 import { assert } from "../../base/assert.ts";

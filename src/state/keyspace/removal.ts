@@ -1,7 +1,7 @@
 /**
  * Deletes keys whose record cannot be opened. Their values are lost, but the in-memory index of the
  * store still knows whether a key exists and when it expires.
- * See docs/decisions/0080-load-before-propose.md.
+ * See docs/design/data-path.md#dry-runs.
  * @module
  */
 import { isStrongroomError } from "../../base/errors.ts";

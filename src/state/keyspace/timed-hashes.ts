@@ -2,7 +2,7 @@
  * The index of the hashes whose fields expire. It is a sorted set in the internal database, from
  * `keyspace id u32 | key` to a time that is not after the first expiry of a field. Writes only add
  * members and lower scores. Active expiry entries raise scores and remove members, including those
- * of deleted keys. See docs/decisions/0109-field-expiry.md.
+ * of deleted keys. See docs/design/value-types.md#field-expiry.
  * @module
  */
 import type { KeyEventListener } from "./implied-events.ts";

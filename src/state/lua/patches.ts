@@ -2,7 +2,7 @@
  * Patches for the pinned Lua 5.1 binary (module.ts). Each one is code that the meter inserts after
  * an instruction, and is listed by the offset in the file at which that instruction ends.
  * `wasm-objdump -d` shows the offsets. The names are those of Lua's C source.
- * docs/development/lua.md explains how to add a patch or replace the binary.
+ * docs/development/recipes.md#a-change-to-lua explains how to add a patch or replace the binary.
  * @module
  */
 import { op, signed } from "./meter.ts";

@@ -2,7 +2,7 @@
  * The directory, through which groups find each other. Each group keeps its log in its own shared
  * storage, its home, and copies its keyring document, its leader and its liveness records to the
  * directory. Hazard: the directory is not trusted, so nothing that is read here may stop a group
- * unless it has been authenticated. See docs/decisions/0180-directory.md.
+ * unless it has been authenticated. See docs/design/groups.md#the-directory-etcd.
  * @module
  */
 import type { StrongroomError } from "../../base/errors.ts";

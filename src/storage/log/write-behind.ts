@@ -2,7 +2,7 @@
  * The embedded log for `--appendfsync everysec`. An entry that may be lost is confirmed immediately
  * and written slightly later. Entries reach the disk in order, so a crash leaves a prefix of the
  * log. Hazard: the state in memory is then ahead of the log, so anything that permanently leaves
- * the process must first await `untilDurable`. See docs/decisions/0115-everysec.md.
+ * the process must first await `untilDurable`. See docs/design/storage.md#everysec.
  * @module
  */
 import type { LogIndex } from "../../base/brand.ts";

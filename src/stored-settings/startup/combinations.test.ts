@@ -1,5 +1,5 @@
-// Goal: property 4 in docs/decisions/0700-stored-settings.md holds for options that affect each
-// other. Without commands, a group ends up like a new database with the same configuration.
+// Goal: property 4 in docs/design/administration.md#stored-settings holds for options that affect
+// each other. Without commands, a group ends up like a new database with the same configuration.
 // Method: all short sequences of configurations, each of which reaches the nodes in every order.
 // @module-tag virtual-time
 // @module-tag slow

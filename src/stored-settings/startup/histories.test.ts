@@ -1,4 +1,5 @@
-// Goal: every short history has the five properties in docs/decisions/0700-stored-settings.md.
+// Goal: every short history has the five properties in
+// docs/design/administration.md#stored-settings.
 // Method: a breadth-first search over the steps below, one setting at a time, so a failure shows
 // the shortest history. A start includes the edit before it, because a node cannot see when an edit
 // was made. The values are explained in `testing/subjects.ts`.

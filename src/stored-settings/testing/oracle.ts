@@ -1,7 +1,7 @@
 /**
- * For tests: checks the five properties in docs/decisions/0700-stored-settings.md. It knows only
- * what an operator knows, which is the files, the commands, what was in effect, and the log. It
- * imports nothing from the rule, and never predicts a value. See `subjects.ts` for the notation.
+ * For tests: checks the five properties in docs/design/administration.md#stored-settings. It knows
+ * only what an operator knows, which is the files, the commands, what was in effect, and the log.
+ * It imports nothing from the rule, and never predicts a value. See `subjects.ts` for the notation.
  * @module
  */
 import { none, type Subject } from "./subjects.ts";

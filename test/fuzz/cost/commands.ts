@@ -1,6 +1,7 @@
 /**
- * The trials of a command: requests whose cost may be a product of two sizes (docs/fuzzing.md).
- * Each size alone fits into the budget, and each product is far above it.
+ * The trials of a command: requests whose cost may be a product of two sizes
+ * (docs/development/random-testing.md#fuzzing). Each size alone fits into the budget, and each
+ * product is far above it.
  * @module
  */
 

@@ -1,6 +1,7 @@
 // Goal: no request costs far more than the budget charges for it.
-// Method: the sweep of docs/fuzzing.md. The short run takes a sample, and ignores CPU time, so its
-// result is the same on every machine. A further test shows that faults are noticed.
+// Method: the sweep of docs/development/random-testing.md#fuzzing. The short run takes a sample,
+// and ignores CPU time, so its result is the same on every machine. A further test shows that
+// faults are noticed.
 import { expect, onTestFinished, test, vi } from "vitest";
 import { sized } from "../../../src/platform/testing/sized.ts";
 import { sadd } from "../../../src/state/commands/sets/sadd.ts";

@@ -1,5 +1,6 @@
 /**
- * Runs the trials of all commands and of the Lua libraries (docs/fuzzing.md).
+ * Runs the trials of all commands and of the Lua libraries
+ * (docs/development/random-testing.md#fuzzing).
  * @module
  */
 import { createContext, Script } from "node:vm";

@@ -1,6 +1,6 @@
 /**
  * A run with several etcds: faults and commands in any order, then one scene with an operator's
- * mistake. The cluster must heal after each. See docs/simulation.md.
+ * mistake. The cluster must heal after each. See docs/development/random-testing.md#simulation.
  * @module
  */
 import type { Clients } from "../clients.ts";

@@ -1,7 +1,7 @@
 /**
  * Creates the chart's generated Secrets unless they exist. It runs in a hook, on the Node.js of the
  * Strongroom image. The templates contain no random values, so every rendering is the same. See
- * docs/decisions/0117-packages.md.
+ * docs/design/packaging.md#packages.
  *
  * SECRETS is a JSON list of `{ metadata, host }`. With `host`, the Secret gets a certificate for
  * that name; without it, a password.

@@ -13,7 +13,7 @@
  *   minute, and may restart to finish its copy.
  *
  * A node without a store needs no turn, and a node that is waiting for the turn blocks nobody, so
- * there can be no deadlock. See docs/decisions/0401-corruption.md.
+ * there can be no deadlock. See docs/design/storage.md#corruption.
  * @module
  */
 

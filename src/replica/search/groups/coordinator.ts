@@ -3,7 +3,7 @@
  * Hazard: this node's view of the groups may be stale, and slots or definitions may change while
  * the leaders answer. So the answers count only if they cover each hash slot exactly once, and rest
  * on the same definition. Otherwise the command is retried for a few seconds, and then fails. See
- * docs/decisions/0174-search-across-groups.md.
+ * docs/design/search.md#several-groups.
  * @module
  */
 import { isStrongroomError, StrongroomError } from "../../../base/errors.ts";

@@ -1,7 +1,7 @@
 /**
  * A group's copy of the cluster's index definitions. The group adopts any newer copy that another
  * node offers. Hazard: every node compiles the definitions in its log, so a copy is validated
- * before it is written. See docs/decisions/0174-search-across-groups.md.
+ * before it is written. See docs/design/search.md#several-groups.
  * @module
  */
 

@@ -1,7 +1,7 @@
 /**
  * The random tokens that stand for key names in the console's addresses. Hazard: a browser writes
  * its history to disk, so a token must reveal nothing about its key. The names exist only in this
- * process's memory. See docs/decisions/0119-console.md.
+ * process's memory. See docs/design/administration.md#the-console.
  * @module
  */
 import type { ServiceImpl } from "@connectrpc/connect";

@@ -1,7 +1,7 @@
 /**
  * Risks: ways in which a working database is set up unsafely. Each node finds its own
  * (`setup/risks.ts`), because they depend on its settings and disks. See
- * docs/decisions/0610-active-alarms.md.
+ * docs/design/administration.md#alarms.
  * @module
  */
 

@@ -22,7 +22,7 @@
  * is lost. If the leader crashes instead, it may have acknowledged a PUBLISH that it never sent.
  * The stream has no end, and the followers disconnect their subscribers, as a crashed Redis would.
  *
- * See docs/decisions/0630-pub-sub.md.
+ * See docs/design/clients.md#pubsub.
  * @module
  */
 import type { Term } from "../../../replica/api/peer-api.ts";

@@ -35,7 +35,7 @@
  * connected, and its next command opens a relay to the new leader. In a handover, the leader
  * instead answers everything that it was sent while the relay drains, and no connection is closed.
  *
- * See docs/decisions/0094-peers-and-relay.md and docs/decisions/0420-planned-operations.md.
+ * See docs/design/replication.md#peer-connections and docs/design/clients.md#handovers.
  * @module
  */
 

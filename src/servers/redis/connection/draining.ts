@@ -11,7 +11,7 @@
  *
  * Only the output ends at first, because a command that arrives after the close resets the
  * connection, which discards replies (RFC 9112, section 9.6).
- * See docs/decisions/0420-planned-operations.md.
+ * See docs/design/clients.md#handovers.
  * @module
  */
 import type { RespWriter } from "../../../resp/writer.ts";

@@ -8,7 +8,7 @@
  *
  * As in Redis, a connection outlives its password, so a confirmed login is never decided again.
  * It does become provisional while its node is cut off, because its user may be revoked meanwhile.
- * See docs/decisions/0098-users-and-logins.md.
+ * See docs/design/clients.md#logins.
  * @module
  */
 

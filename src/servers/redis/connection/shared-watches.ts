@@ -25,7 +25,7 @@
  * deleted it, so the leader cannot see the change. It asks about the entries up to 12, the client's
  * node applies them and replies `changed`, and EXEC returns nil.
  *
- * See docs/decisions/0280-exact-watch.md.
+ * See docs/design/commands.md#watch.
  * @module
  */
 

@@ -1,7 +1,7 @@
 /**
  * The SQS front end. All queues belong to group 0, whose leader answers the requests; every other
  * node forwards them without parsing them. The service exists even without an SQS port, because
- * other nodes and the admin port need it. See docs/decisions/0118-queues.md.
+ * other nodes and the admin port need it. See docs/design/value-types.md#sqs-queues.
  * @module
  */
 

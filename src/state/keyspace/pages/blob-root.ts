@@ -8,7 +8,7 @@
  * A blob is the stored form of the value types that consist of a few parameters and counters, the
  * *head*, and an array of bytes that is changed in place, the *body*. A long body is a tree of
  * chunks, whose prefixes are their offsets. Each chunk has its full size, and an absent one holds
- * zeros. See docs/decisions/0750-value-types.md.
+ * zeros. See docs/design/value-types.md#blobs.
  * @module
  */
 import { treesForm } from "./page/layout.ts";

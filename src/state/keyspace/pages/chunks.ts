@@ -1,7 +1,7 @@
 /**
  * The form of a long string: a tree of chunks. The prefix of a chunk is its offset in the string, a
  * multiple of `chunkBytes`. A chunk may be short or absent, in which case the missing bytes are
- * zeros. The string ends with its last chunk. See docs/decisions/0012-collections.md.
+ * zeros. The string ends with its last chunk. See docs/design/value-types.md#collections.
  * @module
  */
 

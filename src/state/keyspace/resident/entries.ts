@@ -6,7 +6,7 @@
  * only the matching entry.
  *
  * Hazard: clients wait while the table grows, shrinks or is compacted, so none of these may handle
- * all entries at once. See docs/decisions/0030-cache.md.
+ * all entries at once. See docs/design/memory.md#the-cache.
  * @module
  */
 import { assert } from "../../../base/assert.ts";

@@ -1,6 +1,6 @@
 /**
  * The changes that make a group which is left alone with all slots an ordinary database again. See
- * docs/decisions/0430-identity.md.
+ * docs/design/clients.md#standalone-mode.
  * @module
  */
 import type { RowChange } from "../stored-rows.ts";

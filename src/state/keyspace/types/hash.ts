@@ -4,7 +4,7 @@
  *
  * A hash is called "timed" once any of its fields has had an expiry. If it has several pages, a
  * second tree orders those fields by expiry. Hazard: commands treat an expired field as absent, but
- * only a log entry may remove it. See docs/decisions/0109-field-expiry.md.
+ * only a log entry may remove it. See docs/design/value-types.md#field-expiry.
  * @module
  */
 

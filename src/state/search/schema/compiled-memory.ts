@@ -2,7 +2,7 @@
  * Limits the memory of what clients have a node compile: definitions, queries and pipelines.
  * Hazard: a compiled path or expression can be over a hundred times as large as its text, so it is
  * counted before it is compiled. No log entry depends on these figures, so they apply at every
- * feature level. See docs/decisions/0172-search-indexes.md.
+ * feature level. See docs/design/search.md#indexes.
  * @module
  */
 

@@ -2,7 +2,7 @@
  * One pass over the vectors of a set of documents, which bounds their distances from a query. It
  * proceeds page by page, so it can run in the background while the index changes. Hazard: its
  * findings may then describe vectors that no longer exist, so a query must call `update` first.
- * See docs/decisions/0173-vector-scans.md.
+ * See docs/design/search.md#vectors.
  * @module
  */
 import type { Budget } from "../../keyspace/budget.ts";

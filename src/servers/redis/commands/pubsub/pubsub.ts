@@ -1,7 +1,7 @@
 /**
  * PUBSUB CHANNELS, NUMSUB, NUMPAT, SHARDCHANNELS, SHARDNUMSUB: the subscriptions of the group.
  * Hazard: a cluster client adds up the answers of all nodes, so only one of them may count for it.
- * See docs/decisions/0630-pub-sub.md.
+ * See docs/design/clients.md#pubsub.
  * @module
  */
 import { paidMatch } from "../../../../state/commands/glob.ts";

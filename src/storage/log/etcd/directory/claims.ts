@@ -2,7 +2,7 @@
  * The slots that the groups have published in the directory, as a recovery sees them. Hazard: two
  * groups may be recovered at the same time, from data in which both own a slot. Each therefore
  * publishes its slots before it opens its log, on the condition that no group has published any
- * since they were compared. See docs/decisions/0180-directory.md.
+ * since they were compared. See docs/design/groups.md#the-directory-etcd.
  * @module
  */
 import { isStrongroomError } from "../../../../base/errors.ts";

@@ -1,7 +1,7 @@
 /**
  * Runs on the leader, and deletes the entries that every enrolled node has in its store. A node
  * that is down or lagging is left behind only if etcd is short of space. See
- * docs/decisions/0370-log-retention.md.
+ * docs/design/replication.md#log-retention.
  *
  * Hazard: after a node restarts or loses its disk, its old liveness record still claims an index.
  * Therefore only a node's newest liveness record counts, and only while it is being renewed and the

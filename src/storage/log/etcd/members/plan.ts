@@ -3,7 +3,7 @@
  * list alone, so a join can be interrupted anywhere. Hazards: a voter that never starts stops all
  * writes, so members are added as learners; and an even number of voters needs a larger majority
  * without surviving more failures, so learners are promoted in pairs.
- * See docs/decisions/0330-own-etcd.md.
+ * See docs/design/recovery.md#own-etcd.
  * @module
  */
 

@@ -31,7 +31,7 @@
  * discards the output, and compaction resumes at the next `wake`. Any other write error stops the
  * compactor and fails the store.
  *
- * See docs/decisions/0039-rewriting-a-key.md and docs/decisions/0005-log-structured-store.md.
+ * See docs/design/keys.md#re-encryption and docs/design/storage.md#the-store.
  * @module
  */
 

@@ -3,7 +3,7 @@
  *
  * Hazard: corruption lets a member delete its store. An unknown format, a missing key, a failed
  * write, or a lack of descriptors, memory or permissions says nothing about the stored bytes, and a
- * copy is no remedy for it. See docs/decisions/0401-corruption.md.
+ * copy is no remedy for it. See docs/design/storage.md#corruption.
  * @module
  */
 import { type ErrorCode, isStrongroomError, StrongroomError } from "../../../../base/errors.ts";
