@@ -1,6 +1,7 @@
 /**
  * Writes docs/alarms.md from the alarm table: `npm run alarms:doc`. Do not edit the page by hand; a
- * test keeps it equal to the table.
+ * test keeps it equal to the table. The repository's page says what each alarm means, and
+ * `references.ts` has the complete one.
  * @module
  */
 import { writeFileSync } from "node:fs";
@@ -42,7 +43,21 @@ function sentence(text: string): string {
   return `${isName ? text : text.charAt(0).toUpperCase() + text.slice(1)}.`;
 }
 
-/** The whole page, sorted by name. */
+const completeCopies = `The complete copy of this page adds each alarm's remedy, and says how long
+it stays active. It is part of the packages and of the site that \`npm run docs\` serves, and every
+node serves it at \`/docs/alarms.md\` on its admin port.
+`;
+
+/** The page in the repository. It has the same anchors as the complete one. */
+export function renderAlarmList(): string {
+  const sections = alarmEvents.toSorted().map((event) => {
+    const { severity, message } = alarmTable[event];
+    return `## ${event}\n\n*${sentence(severity)}* ${sentence(message)}\n`;
+  });
+  return [introduction, completeCopies, ...sections].join("\n");
+}
+
+/** The complete page, sorted by name. */
 export function renderAlarms(): string {
   const sections = alarmEvents.toSorted().map((event) => {
     const { severity, endedBy, message, remedy } = alarmTable[event];
@@ -60,4 +75,5 @@ export function renderAlarms(): string {
   return [introduction, ...sections].join("\n");
 }
 
-if (import.meta.main) writeFileSync(new URL("../docs/alarms.md", import.meta.url), renderAlarms());
+if (import.meta.main)
+  writeFileSync(new URL("../docs/alarms.md", import.meta.url), renderAlarmList());

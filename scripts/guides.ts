@@ -6,6 +6,7 @@
 import { globSync, readFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { Marked, type RendererObject } from "marked";
+import { completeReferences } from "./references.ts";
 
 const root = join(import.meta.dirname, "..");
 
@@ -34,8 +35,7 @@ function rendererFor(path: string, paths: readonly string[]): RendererObject {
   };
 }
 
-function render(path: string, paths: readonly string[]): string {
-  const text = readFileSync(join(root, path), "utf8");
+function render(path: string, text: string, paths: readonly string[]): string {
   const up = posix.relative(posix.dirname(path), ".");
   const body = new Marked({ renderer: rendererFor(path, paths) })
     .parse(text, { async: false })
@@ -58,5 +58,7 @@ ${body}</main>
 export function renderGuides(): Record<string, string> {
   const patterns = ["docs/*.md", "docs/{concepts,operations,tutorials}/*.md"];
   const paths = globSync(patterns, { cwd: root }).sort();
-  return Object.fromEntries(paths.map((path) => [`/${path}`, render(path, paths)]));
+  const references = completeReferences();
+  const textOf = (path: string) => references[path] ?? readFileSync(join(root, path), "utf8");
+  return Object.fromEntries(paths.map((path) => [`/${path}`, render(path, textOf(path), paths)]));
 }

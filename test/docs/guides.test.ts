@@ -22,6 +22,12 @@ test("guides: each one that a message names is served", () => {
   expect(named.filter((link) => isMissing(link))).toEqual([]);
 });
 
+test("guides: the references of errors, alarms and commands are complete", () => {
+  expect(guides["/docs/errors.md"]).toContain('id="kek_replaced"');
+  expect(guides["/docs/alarms.md"]).toContain("What to do:");
+  expect(guides["/docs/commands.md"]).toContain("<code>GET key</code>");
+});
+
 test("guides: no link between them is dead", () => {
   for (const [path, html] of Object.entries(guides)) {
     const links = html.replace(/<nav>.*/, "").match(/(?<=<a href=")(?!https:)[^"]+/g) ?? [];

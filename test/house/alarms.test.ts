@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { renderAlarms } from "../../scripts/alarms-doc.ts";
+import { renderAlarmList } from "../../scripts/alarms-doc.ts";
 import { alarmEvents, alarmTable } from "../../src/base/alarm.ts";
 import { isTestFile, root, sourceFiles } from "./sources.ts";
 
@@ -17,7 +17,7 @@ test("alarms: each one is raised somewhere", () => {
 });
 
 test("alarms: docs/alarms.md equals the table (else: npm run alarms:doc)", () => {
-  expect(readFileSync(join(root, "docs/alarms.md"), "utf8")).toBe(renderAlarms());
+  expect(readFileSync(join(root, "docs/alarms.md"), "utf8")).toBe(renderAlarmList());
 });
 
 test("alarms: every row says what has happened and what to do", () => {

@@ -2,14 +2,14 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { renderCommands } from "../../scripts/commands-doc.ts";
+import { renderCommandStatus } from "../../scripts/commands-doc.ts";
 import { serverCategories } from "../../src/state/commands/categories.ts";
 import { categories } from "../../src/state/commands/command.ts";
 import { table } from "../differential/known.ts";
 import { root } from "./sources.ts";
 
 test("commands: docs/commands.md is current (else: npm run commands:doc)", () => {
-  expect(readFileSync(join(root, "docs/commands.md"), "utf8")).toBe(renderCommands());
+  expect(readFileSync(join(root, "docs/commands.md"), "utf8")).toBe(renderCommandStatus());
 });
 
 test("commands: src/state/commands/categories.ts lists exactly the server commands", () => {

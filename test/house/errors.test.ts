@@ -2,15 +2,20 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { renderErrors } from "../../scripts/errors-doc.ts";
+import { renderErrors, renderStableErrors } from "../../scripts/errors-doc.ts";
 import { stableCodes } from "../../scripts/stable-errors.ts";
 import { errorTable } from "../../src/base/errors.ts";
-import { root } from "./sources.ts";
+import { anchorsOf, root } from "./sources.ts";
 
 const rows = Object.entries(errorTable);
 
 test("errors: docs/errors.md equals the table (else: npm run errors:doc)", () => {
-  expect(readFileSync(join(root, "docs/errors.md"), "utf8")).toBe(renderErrors(errorTable));
+  expect(readFileSync(join(root, "docs/errors.md"), "utf8")).toBe(renderStableErrors());
+});
+
+test("errors: the complete reference has a section for every code", () => {
+  const anchors = anchorsOf(renderErrors(errorTable));
+  expect(rows.filter(([code]) => !anchors.includes(code.toLowerCase()))).toEqual([]);
 });
 
 test("errors: no code of the directory etcd is stable, because that setup will change", () => {

@@ -2,12 +2,25 @@
  * Adapts VitePress to Markdown that is written to be read in the repository as well.
  * @module
  */
-import { posix } from "node:path";
+import { execFileSync } from "node:child_process";
+import { join, posix } from "node:path";
 import type { MarkdownOptions, MarkdownRenderer } from "vitepress";
+import { root } from "./sidebar.ts";
 
 /** The Markdown files that become pages. */
 export const isPage = (path: string): boolean =>
   /^(docs\/(?!site\/).*|(bench\/|examples\/)?[A-Z]+)\.md$/.test(path);
+
+/** Replaces the repository's short references, both in the pages and in the search index. */
+function completeReferences(md: MarkdownRenderer): void {
+  // A process of its own, because Vite would bundle the program's sources into this configuration.
+  const command = ["run.sh", "references.ts"].map((name) => join(root, "scripts", name));
+  const json = execFileSync("sh", command, { encoding: "utf8", maxBuffer: 16 << 20 });
+  const pages: Record<string, string> = JSON.parse(json);
+  md.core.ruler.before("normalize", "complete-references", (state) => {
+    if (!state.inlineMode) state.src = pages[state.env.relativePath] ?? state.src;
+  });
+}
 
 /** A link to a source file becomes plain text with its path as a tooltip. */
 function adaptLinks(md: MarkdownRenderer): void {
@@ -51,6 +64,7 @@ export const markdown: MarkdownOptions = {
         .replaceAll(" ", "-"),
   },
   config(md) {
+    completeReferences(md);
     adaptLinks(md);
     adaptCode(md);
   },
