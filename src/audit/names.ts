@@ -27,7 +27,7 @@ function characterOf(bytes: string): string {
   return bytes.length === 1 || invisible.test(text) ? inHex(bytes) : text;
 }
 
-/** True for UTF-8 with one character per byte, which is how versions up to 1.0.0-rc.5 wrote it. */
+/** True for UTF-8 with one character per byte, which is how older audit logs hold it. */
 function isBytewise(text: string): boolean {
   const rest = text.replace(special, (found) => (found.length > 1 ? "" : found));
   return rest !== text && !/\P{ASCII}/u.test(rest);

@@ -191,7 +191,7 @@ async function dropClearEntries(replica: Replica): Promise<void> {
 
 /**
  * Deletes the plaintext entries that are left in a shared log after its cutover, because
- * `enable-log` was interrupted, or was run by version 1.0.0-rc.1.
+ * `enable-log` was interrupted, or was run by a version that did not delete them.
  */
 export function addPlaintextPurgeJob(replica: Replica): void {
   const { control, cluster, jobs, node } = replica;

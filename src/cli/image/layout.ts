@@ -2,7 +2,7 @@
  * The defaults of the container image, which every other source of a setting overrides. They follow
  * the images of Redis and Valkey: port 6379, and a volume at /data.
  *
- * Hazard: the packages, and the image up to 1.0.0-rc.4, keep the data in /var/lib/strongroom. An
+ * Hazard: the packages, and containers of older images, keep the data in /var/lib/strongroom. An
  * engine creates an anonymous volume at each of the two paths where the operator mounts nothing, so
  * the wrong choice would start an empty database, and lose it with the container. See
  * docs/design/packaging.md#the-image.

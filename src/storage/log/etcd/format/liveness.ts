@@ -11,16 +11,16 @@ import type { ClockVote, IndexReport, LivenessKeys, LocalMember } from "../../cl
 import { etcdLogDefaults } from "./limits.ts";
 
 export interface LivenessRecord extends LocalMember {
-  /** See `protocolVersion`, which is written by default. Absent up to 1.0.0-rc.3. */
+  /** See `protocolVersion`, which is written by default. Older records lack it. */
   readonly protocol?: number | undefined;
   /** How long after a renewal the process may serve reads without asking etcd. */
   readonly validMs: number;
   /**
    * Increases with each renewal, and is at least the time that the node has used as the leader, in
-   * milliseconds since 1970. Up to 1.0.0-rc.2, it is also at least the wall clock.
+   * milliseconds since 1970. In a record without `vote`, it is also at least the wall clock.
    */
   readonly clockMs: number;
-  /** Absent in a record that 1.0.0-rc.1 or rc.2 has left in etcd. */
+  /** Absent in a record that an older version has left in etcd. */
   readonly vote?: ClockVote | undefined;
   readonly index?: IndexReport | undefined;
   /** The free space on the volume of this machine's own etcd member, if it has one. */
