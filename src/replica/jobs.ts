@@ -1,6 +1,6 @@
 /**
  * The background jobs of a replica. Each job belongs to a state of the replica: it starts only in
- * that state, and is aborted when the state ends. docs/development shows how to add one.
+ * that state, and is aborted when the state ends. See docs/development/recipes.md to add one.
  *
  * A job that has crashed the node twice is suspended. Hazard: a backup or an erasure must not look
  * complete without it. So its runs are not skipped, but fail as they would for any other reason.

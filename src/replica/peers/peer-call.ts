@@ -1,6 +1,6 @@
 /**
- * Defines a call between nodes. `peers.ts` sends and answers such calls, and docs/development
- * explains how to add one.
+ * Defines a call between nodes. `peers.ts` sends and answers such calls, and
+ * docs/development/recipes.md explains how to add one.
  * @module
  */
 
