@@ -65,7 +65,7 @@ async function runSteps(from: number, to = steps.length): Promise<void> {
   await replicaOf(a).clusterRole.shareKeyring();
 }
 
-/** Like `enable-log` in 1.0.0-rc.1, which neither asked the members nor deleted any entries. */
+/** Proposes `enable-log` without asking the members or deleting any entries. */
 async function enableLogUnchecked(): Promise<void> {
   await replicaOf(a).propose(proposeChange({ kind: "enable-log" }, noStamp), null);
   await replicaOf(a).clusterRole.shareKeyring();

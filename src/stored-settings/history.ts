@@ -228,7 +228,7 @@ export class SettingHistory {
     return this.recording(set, { ...record, options });
   }
 
-  /** False for a new database, and for the data of 1.0.0-rc.4 or earlier. */
+  /** False for a new database, and for data that was written without a history of settings. */
   get hasParameters(): boolean {
     return this.rows.all.has(parametersRow);
   }
@@ -272,7 +272,7 @@ export class SettingHistory {
 
 const removal = ([name]: Row): Row => [name, ""];
 
-/** 1.0.0-rc.5 has put the lines that it wrote into `known`, beside those that it read. */
+/** An older record has `known`, which lists the lines that were written as well as read. */
 function parse(text: string): OptionRecord {
   const { options, known = [], overruled, isInline } = JSON.parse(text);
   const written = known.filter(([name]: [string]) => name !== passwordSetting);

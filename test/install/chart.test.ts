@@ -336,7 +336,7 @@ test("chart: a KEK that the node would refuse fails before the installation", ()
   expect(() => template(["--set", "kek.services={aws-kms:x}"])).toThrow(/kek.services/);
 });
 
-test("chart: `--reuse-values` works with the values of 1.0.0-rc.1, which lack newer keys", () => {
+test("chart: `--reuse-values` works with older values, which lack newer keys", () => {
   const { etcd } = podsOf(render(...cluster, "--set", "etcd.survivor=null,kek.otherSecrets=null"));
   expect(etcd).toEqual(podsOf(render(...cluster)).etcd);
 });

@@ -41,9 +41,9 @@ function render(report: AuditReport): string[] {
     return [
       ...unproven.slice(0, problemsShownMax),
       `UNPROVEN: ${unproven.length} findings in ${lines} lines${period}`,
-      "Failed starts, unencrypted databases and version 1.0.0-rc.1 write unsigned lines, and a " +
-        "restore or a new peer key changes the public key. A forgery would look the same, so " +
-        "compare these lines with your copy on another machine. The data is not affected.",
+      "Failed starts and unencrypted databases write unsigned lines, and a restore or a new " +
+        "peer key changes the public key. A forgery would look the same, so compare these lines " +
+        "with your copy on another machine. The data is not affected.",
       "List the keys from the oldest to the newest. If several groups or databases share the " +
         "log, name the newest key of each with --current-key.",
     ];

@@ -43,7 +43,7 @@ export function isWithheld(users: UserDirectory, stored: User, credential: strin
 
 function hasRevokedPermissions({ history }: UserDirectory, line: User, stored: User): boolean {
   if (!permitsMore(line, stored)) return false;
-  // 1.0.0-rc.5 has recorded whole lines.
+  // An older history records a revocation as the user's whole line.
   const wholeLine = [userSetting(line.name), String(line)] as const;
   return history.isRevoked(permissionGrant(line)) || history.isRevoked(wholeLine);
 }

@@ -253,7 +253,10 @@ export class StartupPlan {
     });
   }
 
-  /** Keeps the value that 1.0.0-rc.4 would have used. A single node ignored the stored ones. */
+  /**
+   * Keeps the value that was in effect in data without a history of settings. In such data, the
+   * stored values apply only to members of a cluster, and not to a single node.
+   */
   private baseOfOldData(parameter: StoredParameter, { option, stored }: Offer, base: Base): Base {
     const { isMember, isJoining } = this.node;
     if (isJoining) return "stored";

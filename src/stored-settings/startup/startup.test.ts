@@ -39,7 +39,7 @@ const restore = () =>
   users.rows.commit(() => laterRevocations(users.rows.all, users.rows.all, users.host).changes);
 const policy = "maxmemory-policy";
 
-/** Writes rows as 1.0.0-rc.4 does, without a history. */
+/** Writes rows in the older format, which has no history. */
 function writeOld(rows: Record<string, string>) {
   const change = ([name, to]: [string, string]) => ({ name, from: users.rows.get(name), to });
   return users.update(() => ({ rows: Object.entries(rows).map(change) }));
