@@ -51,6 +51,7 @@ const titles: Readonly<Record<Group, string>> = {
   stream: "Streams",
   hyperloglog: "HyperLogLog",
   bloom: "Bloom filters",
+  timeseries: "Time series",
   json: "JSON",
   search: "Search",
   scripting: "Scripts and functions",

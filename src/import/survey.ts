@@ -30,6 +30,7 @@ function elementsOf(value: LoadedValue): Buffer[] {
   if ("value" in value) return [value.value];
   if (value.type === "hash") return [value.members.toBuffers(), value.values.toBuffers()].flat();
   if (value.type === "blob") return value.pieces.map(({ bytes }) => bytes);
+  if (value.type === "series") return [...value.chunks];
   if (value.type !== "stream") return value.members.toBuffers();
   return value.nodes.flatMap(entriesIn).flatMap(({ id, fields }) => [id, ...fields]);
 }

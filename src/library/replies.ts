@@ -311,6 +311,27 @@ interface BloomReplies
   "BF.SCANDUMP": [iterator: number, piece: string];
 }
 
+/** A time above 2^53 is a bigint. An aggregation has one value for each aggregator. */
+type Sample = [time: number, value: number, ...values: number[]];
+type Labels = Map<string, string | null>;
+type Names = Map<string, string[]>;
+
+interface TimeSeriesReplies
+  extends All<"TS._APPEND" | "TS.ALTER" | "TS.CREATE" | "TS.CREATERULE" | "TS.DELETERULE", Done>,
+    All<"TS.ADD" | "TS.DECRBY" | "TS.DEL" | "TS.INCRBY", number>,
+    All<"TS.RANGE" | "TS.REVRANGE", Sample[]>,
+    /** With GROUPBY, the reducers and the sources replace the aggregators. */
+    All<
+      "TS.MRANGE" | "TS.MREVRANGE",
+      Map<string, [Labels, Names, Sample[]] | [Labels, Names, Names, Sample[]]>
+    > {
+  "TS.GET": Sample | [];
+  "TS.INFO": Info;
+  "TS.MADD": (number | ReplyError)[];
+  "TS.MGET": Map<string, [Labels, Sample | []]>;
+  "TS.QUERYINDEX": Set<string>;
+}
+
 interface ScriptReplies<A extends Words>
   extends All<"EVAL" | "EVAL_RO" | "EVALSHA" | "EVALSHA_RO" | "FCALL" | "FCALL_RO", Reply> {
   FUNCTION: Sub<
@@ -346,6 +367,7 @@ export interface Replies<A extends Words = Argument[]>
     StreamReplies<A>,
     JsonReplies<A>,
     BloomReplies,
+    TimeSeriesReplies,
     SearchReplies<A>,
     ScriptReplies<A>,
     ServerReplies<A> {}

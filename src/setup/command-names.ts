@@ -27,12 +27,14 @@ const names = `
   sdiffstore select sentinel set setbit setex setnx setrange shutdown sinter sintercard sinterstore
   sismember slaveof slowlog smembers smismember smove sort sort_ro spop spublish srandmember srem
   sscan ssubscribe strlen subscribe substr sunion sunionstore sunsubscribe swapdb sync time touch
-  ttl type unlink unsubscribe unwatch wait waitaof watch xack xackdel xadd xautoclaim xcfgset xclaim
-  xdel xdelex xgroup xidmprecord xinfo xlen xnack xpending xrange xread xreadgroup xrevrange xsetid
-  xtrim zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard zinterstore zlexcount zmpop
-  zmscore zpopmax zpopmin zrandmember zrange zrangebylex zrangebyscore zrangestore zrank zrem
-  zremrangebylex zremrangebyrank zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore zrevrank
-  zscan zscore zunion zunionstore
+  ts._append ts.add ts.alter ts.create ts.createrule ts.decrby ts.del ts.deleterule ts.get ts.incrby
+  ts.info ts.madd ts.mget ts.mrange ts.mrevrange ts.queryindex ts.range ts.revrange ttl type unlink
+  unsubscribe unwatch wait waitaof watch xack xackdel xadd xautoclaim xcfgset xclaim xdel xdelex
+  xgroup xidmprecord xinfo xlen xnack xpending xrange xread xreadgroup xrevrange xsetid xtrim zadd
+  zcard zcount zdiff zdiffstore zincrby zinter zintercard zinterstore zlexcount zmpop zmscore
+  zpopmax zpopmin zrandmember zrange zrangebylex zrangebyscore zrangestore zrank zrem zremrangebylex
+  zremrangebyrank zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore
+  zunion zunionstore
 `;
 
 /** In lower case, without subcommands and SQS actions. */

@@ -30,6 +30,12 @@ const filter =
   "string.char(7,129,48,22,229,162,137,190,248,4,2,0,2,1,2,5,2,2,2,2,4,0,0,0,0,0,0,192,63,2,4" +
   ",4,66,162,224,139,245,79,17,64,2,64,64,2,0,5,8,0,0,0,0,0,0,0,0,2,0,0,10,0,243,128,113,245," +
   "84,52,93,205)";
+/** The same for a time series with one sample and one label. */
+const series =
+  "string.char(7,129,77,32,193,249,54,15,16,9,5,1,116,2,0,2,80,0,2,2,2,5,4,0,0,0,0,0,0,248,63,2" +
+  ",1,2,1,2,0,2,0,4,0,0,0,0,0,0,0,0,2,1,5,1,97,5,1,98,2,0,2,1,2,48,2,1,2,0,2,129,63,248,0,0,0,0" +
+  ",0,0,2,5,2,5,2,0,2,129,63,248,0,0,0,0,0,0,2,32,2,32,5,195,9,48,1,0,0,224,35,0,1,0,0,0,10,0,1" +
+  "90,248,62,115,210,241,211,195)";
 const jsonIndex = "FT.CREATE NAME ON JSON PREFIX 1 NAME SCHEMA";
 const newOptions = (words: string) =>
   ({
@@ -121,6 +127,11 @@ const table: Record<Exclude<Feature, WithoutExample>, Omit<Example, "feature">> 
     commands: `EVAL return\tredis.call('restore',KEYS[1],0,${filter},'replace') 1 NAME
       BF.ADD NAME a`,
     results: [/Bad data format.*(unknown command|FEATURE_LEVEL_TOO_LOW)/s, /^OK,1$/],
+  },
+  "time-series": {
+    commands: `EVAL return\tredis.call('restore',KEYS[1],0,${series},'replace') 1 NAME
+      TS.INCRBY NAME 2 TIMESTAMP 6`,
+    results: [/Bad data format.*(unknown command|FEATURE_LEVEL_TOO_LOW)/s, /^OK,6$/],
   },
 };
 

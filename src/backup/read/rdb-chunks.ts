@@ -5,6 +5,7 @@
  */
 import { blobParts } from "../../state/commands/rdb/blobs.ts";
 import { rdbType } from "../../state/commands/rdb/payload.ts";
+import { chunkCountOf, chunkOf, headerOf, seriesEnd } from "../../state/commands/rdb/series.ts";
 import {
   encodeNode,
   encodeStreamEnd,
@@ -12,6 +13,8 @@ import {
 } from "../../state/commands/rdb/stream-dumping.ts";
 import { encodeLength, encodeString } from "../../state/commands/rdb/strings.ts";
 import { type Dialect, timedHashVersion, timedTable } from "../../state/commands/rdb/timed-hash.ts";
+import { seriesAt } from "../../state/commands/timeseries/links.ts";
+import { Series } from "../../state/commands/timeseries/series.ts";
 import { readBody } from "../../state/commands/value-types/blobs.ts";
 import { blobTypeOf } from "../../state/commands/value-types/table.ts";
 import type { Database, ValueType } from "../../state/keyspace/api.ts";
@@ -20,6 +23,8 @@ import { openStream, type Stream } from "../../state/keyspace/streams/stream.ts"
 /** Collections above this size count as large. It is also the approximate size of a chunk. */
 export const chunkBytes = 1 << 20;
 const chunkElementsMax = 4096;
+/** The chunks of a time series that are encoded in one step. */
+const seriesChunksMax = 64;
 
 interface RdbValue {
   readonly type: number;
@@ -81,6 +86,21 @@ function largeStream({ db, key }: LargeKey): RdbValue {
   return { type: rdbType.stream, version: 0, head: [encodeLength(nodes.length)], chunks };
 }
 
+/** @returns null for another kind of blob. */
+function largeSeries({ db, key }: LargeKey): RdbValue | null {
+  const series = seriesAt(db, key);
+  if (series === null) return null;
+  const count = chunkCountOf(series);
+  const chunks = Array.from({ length: Math.ceil(count / seriesChunksMax) }, (_, nth) => () => {
+    const reopened = Series.require(db, key);
+    const first = nth * seriesChunksMax;
+    const length = Math.min(seriesChunksMax, count - first);
+    return Array.from({ length }, (_, n) => chunkOf(reopened, first + n));
+  });
+  chunks.push(() => [seriesEnd]);
+  return { type: rdbType.module, version: 0, head: [headerOf(series)], chunks };
+}
+
 /** The parts of the body are not compressed, because their lengths must come first. */
 function largeBlob({ db, key }: LargeKey): RdbValue {
   const { kind, head } = db.blob(key);
@@ -104,7 +124,7 @@ export function largeValue(
 ): RdbValue | null {
   if (type === "hash") return largeHash(large, dialect);
   if (type === "stream") return largeStream(large);
-  if (type === "blob") return largeBlob(large);
+  if (type === "blob") return largeSeries(large) ?? largeBlob(large);
   const { db, key } = large;
   const { length } = type === "zset" ? db.sortedSet(key) : db[type](key);
   const chunks = chunksOf(large, length, (from, count, add) => {

@@ -127,7 +127,7 @@ export class RdbEncoder {
     if (module !== undefined) this.sink.requireModule?.(module);
     const paged = openPaged(databases.resident, databases.ids[db.number], key, db.nowMs);
     const bytes = paged?.collection.contentBytes ?? 0;
-    const isLarge = (type === "blob" ? db.blob(key).length : bytes) > chunkBytes;
+    const isLarge = Math.max(type === "blob" ? db.blob(key).length : 0, bytes) > chunkBytes;
     // Redis 7.0 cannot load the payloads of streams and small sets.
     const isOwnForm = type === "stream" || type === "set" || isLarge;
     if (type !== null && type !== "json" && isOwnForm)

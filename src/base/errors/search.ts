@@ -9,7 +9,7 @@ export const searchErrors = {
     retryable: true,
     what: "the search index is still being built, or is catching up with recent writes",
     kept: "the documents are safe, and no partial result was returned",
-    todo: "try again when FT.INFO shows `indexing` as 0",
+    todo: "try again shortly; FT.INFO shows the progress of an index that FT.CREATE has defined",
   },
   SEARCH_INDEX_DISCARDED: {
     retryable: false,
@@ -35,7 +35,7 @@ export const searchErrors = {
     retryable: false,
     what: "the search indexes and their cursors are close to `search-bytes-max`",
     kept: "this command changed nothing, and deletes and queries without a cursor still work",
-    todo: "delete documents, drop an index, close cursors, or raise `search-bytes-max`",
+    todo: "delete indexed keys, drop an index, close cursors, or raise `search-bytes-max`",
   },
   SEARCH_CATALOG_FULL: {
     retryable: false,

@@ -13,9 +13,16 @@ import type { SearchRow } from "../../replica/shared/erasure-rows.ts";
 import { queueKeyName } from "../../state/acl/queue-actions.ts";
 import { Catalog } from "../../state/commands/queues/catalog.ts";
 import { dropQueue } from "../../state/commands/queues/drop.ts";
-import { erasedKeys, erasedKeysArgs } from "../../state/commands/server/erasure.ts";
+import {
+  type ErasedLink,
+  erasedKeys,
+  erasedKeysArgs,
+  erasedLinks,
+  erasedLinksArgs,
+} from "../../state/commands/server/erasure.ts";
 import type { Database } from "../../state/keyspace/api.ts";
 import type { ErasureReplica } from "./erasure-replica.ts";
+import { linksAmong } from "./links.ts";
 import { PrefixMatcher } from "./marks.ts";
 import { heldSlots } from "./slots.ts";
 import { changeRows, write } from "./writes.ts";
@@ -51,6 +58,7 @@ export function searchedShare({ store, databases }: ErasureReplica, search: Sear
 /** The keys that were found in one keyspace since the last write. */
 class Matches {
   readonly keys: Buffer[] = [];
+  readonly links: ErasedLink[] = [];
   readonly found: Record<string, number>;
   /** Null at the end of the keyspace. */
   cursor: bigint | null;
@@ -62,7 +70,13 @@ class Matches {
   }
 
   get isComplete(): boolean {
-    return this.cursor === null || this.keys.length >= writeKeysMax || this.bytes >= writeBytesMax;
+    const count = this.keys.length + this.links.length;
+    return this.cursor === null || count >= writeKeysMax || this.bytes >= writeBytesMax;
+  }
+
+  addLink(link: ErasedLink): void {
+    this.links.push(link);
+    this.bytes += link[0].length + link[1].length;
   }
 
   add(key: Buffer, ids: ReadonlySet<string>): void {
@@ -84,10 +98,14 @@ async function readPart(
   while (to.cursor !== null && !to.isComplete) {
     const page = await scanPage(replica, keyspaceId, to.cursor);
     to.cursor = page.cursor === 0n ? null : page.cursor;
+    const kept: Buffer[] = [];
     for (const key of page.keys) {
       const ids = matcher.match(key);
-      if (ids !== null) to.add(key, ids);
+      if (ids === null) kept.push(key);
+      else to.add(key, ids);
     }
+    for (const link of await linksAmong(replica, keyspaceId, kept))
+      if (matcher.match(link[1]) !== null) to.addLink(link);
     if (clock.monotonicMs() >= endMs) return;
   }
 }
@@ -102,9 +120,9 @@ async function findKeys(replica: ErasureReplica, matcher: PrefixMatcher, search:
     if (matches.isComplete || clock.monotonicMs() >= endMs) break;
     await scheduler.delay(pauseMs);
   }
-  const { keys, found, cursor } = matches;
+  const { keys, links, found, cursor } = matches;
   const keyspaces = search.keyspaces.slice(cursor === null ? 1 : 0);
-  return { keys, next: { found, keyspaces, cursor: String(cursor ?? 0) } };
+  return { keys, links, next: { found, keyspaces, cursor: String(cursor ?? 0) } };
 }
 
 /** Deletes the queues whose key matches a prefix. @returns `found` with these queues added. */
@@ -146,9 +164,10 @@ export async function continueSearch(
   let written = from;
   let search = from;
   while (search.keyspaces.length > 0 && marks.length > 0) {
-    const { keys, next } = await findKeys(replica, matcher, search);
+    const { keys, links, next } = await findKeys(replica, matcher, search);
     const [keyspaceId] = search.keyspaces;
     search = next;
+    if (links.length > 0) await write(replica, erasedLinks, erasedLinksArgs(keyspaceId, links));
     // Most databases are empty.
     if (keys.length === 0 && next.cursor === "0") continue;
     const row = erasures.step("search", "", written, next);

@@ -12,6 +12,7 @@ import { isStrongroomError, StrongroomError } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
 import { Budget } from "../../state/keyspace/budget.ts";
 import type { ChangeObserver } from "../../state/keyspace/resident/ports.ts";
+import type { DocumentReader } from "../../state/search/documents/document.ts";
 import { keyBytesMax, SearchIndex } from "../../state/search/index/search-index.ts";
 import { IndexCatalog } from "../../state/search/schema/catalog.ts";
 import { Schema } from "../../state/search/schema/schema.ts";
@@ -20,6 +21,7 @@ import { type Activity, workKind } from "../api/activity.ts";
 import type { ActivityFile, Crash } from "../files/activity-file.ts";
 import { DefinitionMemory } from "./definition-memory.ts";
 import { FairQueue } from "./fair-queue.ts";
+import { LabelIndex, LabelIndexes } from "./label-index.ts";
 import { type DeferredKeys, LocalIndex, noteUnits, passLength } from "./local-index.ts";
 import { indexToCompact, indexToDiscard, isNearLimit, textBytesFor } from "./memory-policy.ts";
 import { PrefixTable } from "./prefix-table.ts";
@@ -61,11 +63,18 @@ const lagMsMax = 1000;
 const rereadMs = 5000;
 const rereadRecords = 1024;
 
+const retryMs = 60_000;
+
+/** False for an index of labels. */
+const isDefined = (local: LocalIndex): boolean => !(local instanceof LabelIndex);
+
 export class Indexer implements ChangeObserver {
   /** The time that the last call of `advance` saw. */
   advancedAtMs = 0;
   readonly documents: StoredDocuments;
   readonly definitionMemory: DefinitionMemory;
+  readonly labels: LabelIndexes;
+  /** The indexes that clients have defined, and then those of labels. */
   all: readonly LocalIndex[] = [];
   prefixes = new PrefixTable<LocalIndex>([], () => []);
   /** See `isNearLimit`. */
@@ -97,6 +106,7 @@ export class Indexer implements ChangeObserver {
   constructor(deps: IndexerDeps) {
     this.deps = deps;
     this.documents = new StoredDocuments(deps);
+    this.labels = new LabelIndexes(deps.databases, this.documents);
     this.definitionMemory = new DefinitionMemory(deps.databases.indexes, deps.settings);
   }
 
@@ -146,7 +156,8 @@ export class Indexer implements ChangeObserver {
 
   private get mustReadDefinitions(): boolean {
     const { indexes, control } = this.deps.databases;
-    return this.seen.version !== indexes.version || this.seen.level !== control.featureLevel;
+    const { version, level } = this.seen;
+    return version !== indexes.version || level !== control.featureLevel || this.labels.isOutdated;
   }
 
   /** True while an index is being built, unless it is a new one that no client relies on yet. */
@@ -174,8 +185,8 @@ export class Indexer implements ChangeObserver {
     const mayFit =
       hasDropped || isLifted || isAllStale || seen.bytesMax !== settings.searchBytesMax;
     for (const local of this.all) {
-      const fits = mayFit && this.definitionMemory.fits(local.name);
-      const isInvalid = isAllStale || local.isStale || (mayFit && !fits);
+      const fits = mayFit && this.fits(local);
+      const isInvalid = (isAllStale && isDefined(local)) || local.isStale || (mayFit && !fits);
       if (local.index === null ? fits : isInvalid) this.restart(local);
       local.index?.setTextBytesMax(textBytesFor(settings.searchBytesMax));
       const isErased = seen.erasures !== databases.erasures.version;
@@ -195,13 +206,14 @@ export class Indexer implements ChangeObserver {
     const { indexes, resident, control } = databases;
     const catalog = new IndexCatalog(indexes);
     const former = this.all;
-    this.all = catalog.names.map((name) => {
+    const defined = catalog.names.map((name) => {
       const text = catalog.textOf(name) as string;
       const known = former.find((local) => local.name === name);
       if (known?.text === text && !this.hasNewMeaning(known)) return known;
       const isNew = known?.isNew ?? this.seen.version >= 0;
       return new LocalIndex(name, text, catalog.definitionOf(name), isNew);
     });
+    this.all = [...defined, ...this.labels.update()];
     for (const local of this.all) local.hasCrashed = crashesOf(this.crashes, local, this.all) > 0;
     // If they exhaust memory together, that must happen in a newer one.
     const inOrder = this.all.toSorted(
@@ -215,11 +227,11 @@ export class Indexer implements ChangeObserver {
     const dropped = former.filter((local) => !this.all.includes(local));
     if (dropped.length > 0 || this.all.length > former.length) {
       const prefixesOf = ({ definition }: LocalIndex) => definition.prefixes;
-      this.prefixes = new PrefixTable(this.all, prefixesOf);
-      this.budget.charge(this.all.flatMap(prefixesOf).length * prefixUnits);
+      this.prefixes = new PrefixTable(defined, prefixesOf);
+      this.budget.charge(defined.flatMap(prefixesOf).length * prefixUnits);
     }
     // Any observer slows writes down, so a node without indexes has none.
-    if (this.all.length > 0) resident.changeObservers.add(this);
+    if (defined.length > 0) resident.changeObservers.add(this);
     else resident.changeObservers.delete(this);
     for (const local of dropped) local.discard();
     return dropped.length > 0;
@@ -233,11 +245,27 @@ export class Indexer implements ChangeObserver {
     return !isDeepStrictEqual(index.schema.locations, locations);
   }
 
+  private fits(local: LocalIndex): boolean {
+    return !isDefined(local) || this.definitionMemory.fits(local.name);
+  }
+
+  /**
+   * Builds a discarded index of labels again, at most once a minute. Unlike other indexes, it
+   * cannot be dropped and created to show that it may fit now.
+   */
+  retry(local: LabelIndex): void {
+    const nowMs = this.deps.clock.monotonicMs();
+    if (local.index !== null || nowMs < local.retriesAtMs) return;
+    local.retriesAtMs = nowMs + retryMs;
+    local.isNew = true;
+    this.restart(local);
+  }
+
   private restart(local: LocalIndex): void {
     if (local.suspension !== null) return;
     const suspension = this.suspensionOf(local);
     if (suspension !== null) this.suspend(local, suspension);
-    else if (!this.definitionMemory.fits(local.name)) this.discard(local);
+    else if (!this.fits(local)) this.discard(local);
     else this.workOn(local, () => this.beginBuild(local));
   }
 
@@ -298,6 +326,7 @@ export class Indexer implements ChangeObserver {
   close(): void {
     for (const local of this.all) local.discard();
     this.deps.databases.resident.changeObservers.delete(this);
+    this.deps.databases.resident.labelObserver = null;
     this.review();
   }
 
@@ -354,7 +383,8 @@ export class Indexer implements ChangeObserver {
     else if (documents.deadlines.earliestMs <= nowMs) {
       documents.deadlines.takeDue(nowMs, deadlineBlocks, (doc) => documents.enqueue(doc));
       budget.charge(deadlineUnits);
-    } else this.scan();
+    } else if (local instanceof LabelIndex) this.scanLabels(local);
+    else this.scan();
     if (!local.isBehind) local.behindSinceMs = null;
     // The shared pass also completes the builds of other indexes, which then get no further step.
     for (const each of this.all) {
@@ -365,7 +395,8 @@ export class Indexer implements ChangeObserver {
   }
 
   private indexBacklog(local: LocalIndex, index: SearchIndex): void {
-    const { budget, documents } = this;
+    const { budget } = this;
+    const documents = this.readerOf(local);
     const end = budget.used + turnUnits;
     const wasComplete = index.incomplete.size === 0;
     local.behindSinceMs ??= this.deps.clock.monotonicMs();
@@ -382,18 +413,35 @@ export class Indexer implements ChangeObserver {
 
   /** Adds the next keys of the database to the backlogs of the indexes that are being built. */
   private scan(): void {
-    const page = this.documents.scan(BigInt(this.cursor), stepKeys);
+    const page = this.documents.scan(0, BigInt(this.cursor), stepKeys);
     for (const key of page.keys) {
       const indexes = this.prefixes.find(key, 0, key.length).filter((local) => local.isScanning);
       this.note(indexes, key, 0, key.length);
     }
     const next = Number(page.cursor);
-    for (const local of this.all.filter(({ isScanning }) => isScanning)) {
+    for (const local of this.all.filter((one) => one.isScanning && isDefined(one))) {
       for (const physical of page.skipped) local.skip(physical);
       local.unscanned -= (next || passLength) - this.cursor;
     }
     this.cursor = next;
     this.budget.charge((page.keys.length + 1) * nameUnits);
+  }
+
+  /** An index of labels has a pass of its own, because it may belong to any database. */
+  private scanLabels(local: LabelIndex): void {
+    const page = this.documents.scan(
+      local.database,
+      BigInt(passLength - local.unscanned),
+      stepKeys,
+    );
+    for (const key of page.keys) local.note(key, 0, key.length);
+    for (const physical of page.skipped) local.skip(physical);
+    local.unscanned = page.cursor === 0n ? 0 : passLength - Number(page.cursor);
+    this.budget.charge((page.keys.length + 1) * nameUnits);
+  }
+
+  readerOf(local: LocalIndex): DocumentReader {
+    return local instanceof LabelIndex ? local : this.documents;
   }
 
   get isRereadDue(): boolean {
@@ -426,7 +474,8 @@ export class Indexer implements ChangeObserver {
         if (key === "corrupted") continue;
         hasHealed = true;
         local.isStale ||= local.hasSkippedMore && skipped.size === 0;
-        if (key !== null && this.prefixes.find(key, 0, key.length).includes(local))
+        if (key === null) continue;
+        if (!isDefined(local) || this.prefixes.find(key, 0, key.length).includes(local))
           local.note(key, 0, key.length);
       }
     }

@@ -166,11 +166,26 @@ export class SearchService implements SearchContext {
   }
 
   handleOf(name: string): IndexHandle {
+    this.synchronize();
+    return this.handleFor(this.localNamed(name) as LocalIndex);
+  }
+
+  labelsOf(database: number): IndexHandle | null {
+    this.synchronize();
+    const local = this.indexer.labels.of(database);
+    if (local === undefined) return null;
+    this.indexer.retry(local);
+    return this.handleFor(local);
+  }
+
+  private synchronize(): void {
     if (this.deps.state.isStopping) throw errorReply("ERR", "NODE_STOPPING");
     // A transaction could otherwise alternate SWAPDB and queries without reaching any limit.
     this.deps.databases.budget.pay(this.indexer.synchronize());
-    const local = this.localNamed(name) as LocalIndex;
-    const { definition, cursors, uses } = local;
+  }
+
+  private handleFor(local: LocalIndex): IndexHandle {
+    const { name, definition, cursors, uses } = local;
     return {
       name,
       definition,
@@ -215,7 +230,7 @@ export class SearchService implements SearchContext {
     const wait = this.deps.jobs.isSuspended(this.scanJob.name) ? undefined : this.wait;
     const scans = wait === undefined ? null : this.scans.scansOf(wait);
     if (!scans?.length) local.uses++;
-    return new IndexView(index, this.indexer.documents, scans);
+    return new IndexView(index, this.indexer.readerOf(local), scans);
   }
 
   private status(local: LocalIndex): IndexStatus {
@@ -354,7 +369,13 @@ export class SearchService implements SearchContext {
     const affected = new Set<LocalIndex>();
     let grows = false;
     for (const { spec, db, args } of requests) {
-      if (spec === null || !isWrite(spec) || db !== 0) continue;
+      if (spec === null || !isWrite(spec)) continue;
+      const labels = spec.addsLabels?.(args) ? indexer.labels.of(db) : undefined;
+      if (labels?.index && !labels.knows(args.bytes(0))) {
+        grows = true;
+        affected.add(labels);
+      }
+      if (db !== 0) continue;
       const mayGrow = spec.flags.includes("denyoom") || spec.runsScripts === true;
       for (const key of keysOf(spec, args))
         for (const local of indexer.prefixes.find(key, 0, key.length)) {

@@ -1,5 +1,5 @@
 /**
- * Reads the keys of database 0 for indexing and for queries. These reads count neither as accesses
+ * Reads keys for indexing and for queries. These reads count neither as accesses
  * nor as hits or misses, and cause no keyspace events.
  * @module
  */
@@ -70,21 +70,27 @@ export class StoredDocuments implements DocumentReader {
   }
 
   read<Result>(key: Buffer, type: "HASH" | "JSON", use: (document: StoredDocument) => Result) {
-    const { databases } = this.deps;
-    const { resident, nowMs } = databases;
-    const { entries } = resident;
-    const countBefore = entries.count;
-    databases.execution.ignoreLookups();
-    const id = resident.lookup(databases.ids[0], key, 0, key.length, 0);
-    if (id === 0) return null;
-    const wasLoaded = entries.count > countBefore;
-    try {
-      const wanted = type === "HASH" ? typeHash : typeJson;
-      if (visibleType(entries.flags(id) & flag.type) !== wanted) return null;
-      const expireAt = entries.expireAt(id);
+    const { ids, resident, nowMs } = this.deps.databases;
+    return this.withEntry(ids[0], key, type === "HASH" ? typeHash : typeJson, (id) => {
+      const expireAt = resident.entries.expireAt(id);
       if (expireAt === 0 || expireAt > nowMs) return this.open(id, key, type, use);
       this.expiredThroughMs = Math.max(this.expiredThroughMs, expireAt);
       return null;
+    });
+  }
+
+  /** Calls `use` with a key's entry, even if it has expired. @returns null for another type. */
+  withEntry<Result>(keyspace: number, key: Buffer, type: number, use: (id: number) => Result) {
+    const { databases } = this.deps;
+    const { resident } = databases;
+    const { entries } = resident;
+    const countBefore = entries.count;
+    databases.execution.ignoreLookups();
+    const id = resident.lookup(keyspace, key, 0, key.length, 0);
+    if (id === 0) return null;
+    const wasLoaded = entries.count > countBefore;
+    try {
+      return visibleType(entries.flags(id) & flag.type) === type ? use(id) : null;
     } finally {
       databases.collections.reset();
       // A query keeps what it has loaded, unless it reads more than fits into the cache.
@@ -115,12 +121,12 @@ export class StoredDocuments implements DocumentReader {
     return hash.length === 0 ? null : use({ content: hash, modified, expiresAt });
   }
 
-  prefetch(keys: Iterable<Buffer>): void {
+  prefetch(keys: Iterable<Buffer>, database = 0): void {
     const { databases, store } = this.deps;
     if (databases.resident.holds === "all" || !store.isCold) return;
     for (const key of Iterator.from(keys).take(prefetchedMax)) {
       this.budget.pay(price.key);
-      this.named.ofKey(0, key);
+      this.named.ofKey(database, key);
     }
     this.requireFetched();
   }
@@ -131,11 +137,15 @@ export class StoredDocuments implements DocumentReader {
    * @returns also the physical keys of the corrupted records, whose names are unknown.
    * @throws STORE_RECORD_COLD if the step must be repeated after a fetch from the disk.
    */
-  scan(cursor: bigint, count: number): ScanPage & { readonly skipped: readonly string[] } {
+  scan(
+    database: number,
+    cursor: bigint,
+    count: number,
+  ): ScanPage & { readonly skipped: readonly string[] } {
     const { databases, catalog, machine } = this.deps;
     const skipped: string[] = [];
     const skip = (physical: Buffer) => skipped.push(physical.toString("latin1", 0, physicalBytes));
-    const scan = (): ScanPage => catalog.scan(0, cursor, count, false, false, skip);
+    const scan = (): ScanPage => catalog.scan(database, cursor, count, false, false, skip);
     const page = databases.execution.inspect(machine.timeMs, scan);
     this.requireFetched();
     return { ...page, skipped };

@@ -1,7 +1,7 @@
 /**
  * The commands and categories of Redis 8.8 and Valkey 9.1 that this server lacks. ACL rules may
  * name them, so that the users of those servers can be defined unchanged. The names of Bloom
- * filters stay here, because the releases without filters accept them in this way.
+ * filters and time series stay here, because the releases without them accept them in this way.
  * @module
  */
 

@@ -23,6 +23,7 @@ import type {
 } from "./collections.ts";
 import type { EncodingLimits } from "./encoding-limits.ts";
 import type { CommandExecution } from "./execution.ts";
+import type { Mark } from "./marks.ts";
 import type { HashSecret } from "./pages/hash.ts";
 import type { TextRows } from "./stored-rows.ts";
 
@@ -192,6 +193,8 @@ export interface Database extends Features {
    * always wakes them.
    */
   wake(key: Uint8Array): void;
+  /** Signals that the labels of a series have changed, or that it has links. See marks.ts. */
+  mark(mark: Mark, key: Uint8Array): void;
   /**
    * Makes a change that only shows that a client is waiting or polling, so that the backup need not
    * hurry to upload it.

@@ -82,6 +82,11 @@ export interface BlobView {
   readonly head: Buffer;
   /** The length of the body. */
   readonly length: number;
+  /**
+   * A blob whose body has the length 0 may have ordered rows instead, once it exists. The key does
+   * not disappear with the last of them. Their keys must be longer than one byte.
+   */
+  readonly rows: StreamView;
   /** Returns 0 beyond the body. */
   byteAt(offset: number): number;
   /** Visits the range [from, to) in order, and leaves out the chunks that hold only zeros. */

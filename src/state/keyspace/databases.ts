@@ -16,6 +16,7 @@ import type { Execution } from "./execution.ts";
 import { ImpliedEvents, type KeyEventListener } from "./implied-events.ts";
 import { dropAllIndexes } from "./index-rows.ts";
 import { InternalDatabase, internalKeyspace } from "./internal-database.ts";
+import { KeyspaceMarks } from "./marks.ts";
 import { type HashSecret, hashSecret } from "./pages/hash.ts";
 import { AccessRecorder } from "./resident/access.ts";
 import { isAmong } from "./resident/eviction.ts";
@@ -86,6 +87,7 @@ export class Databases implements Keyspace, SharedState {
   readonly erasures: StoredRows;
   readonly backup: StoredRows;
   readonly indexes: StoredRows;
+  readonly marks: KeyspaceMarks;
   readonly collections: Collections;
   /** Receives keyspace events. Null if there are no subscribers. */
   listener: KeyEventListener | null = null;
@@ -117,6 +119,7 @@ export class Databases implements Keyspace, SharedState {
     this.prefetch = new KeyPrefetch(resident, this.allIds);
     for (let n = 0; n < databasesMax; n++) this.views.push(new ResidentDatabase(this, n));
     this.internal = new InternalDatabase(this, -1);
+    this.marks = new KeyspaceMarks(this.internal);
     const begin = (): void => this.beginCommand(false);
     this.users = new StoredRows("users", this.internal, begin);
     this.slots = new StoredRows("slots", this.internal, begin);
@@ -203,6 +206,7 @@ export class Databases implements Keyspace, SharedState {
 
   private empty(database: number): void {
     assertInteger(database, { min: 0, max: this.databaseCount - 1 });
+    if (this.has("time-series")) this.marks.clear(this.ids[database]);
     this.droppedKeyspaces.push(this.ids[database]);
     this.ids[database] = this.nextId++;
     this.resident.eviction.keyspaceDropped();

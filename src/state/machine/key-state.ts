@@ -97,6 +97,9 @@ function writeValue(db: Database, key: Uint8Array, writer: ByteWriter, before: (
       element(piece, 0, piece.length);
       writer.u32(offset);
     });
+    blob.rows.visit(0, blob.rows.length, (_key, _start, _end, row, rowStart, rowEnd) =>
+      element(row, rowStart, rowEnd),
+    );
   } else if (type === "json") writer.bytes(db.getJson(key) as Buffer);
   else if (type === "string") writer.bytes(db.getString(key) as Buffer);
   else unreachable(type);

@@ -120,6 +120,8 @@ export interface SearchContext {
   readonly settings: SearchSettings;
   /** @param name - An existing index, not an alias. */
   handleOf(name: string): IndexHandle;
+  /** The index of a database's time series. Null if it has never had one with labels. */
+  labelsOf(database: number): IndexHandle | null;
   /** @throws CommandError unless a new cursor of this size fits into the memory limit. */
   requireCursorMemory(bytes: number): void;
 }

@@ -6,6 +6,7 @@
  * @module
  */
 
+import { StrongroomError } from "../../../base/errors.ts";
 import { physicalBytes } from "../../../formats/codec/record.ts";
 import { type ScanSource, scanPage } from "../../../replica/read/complete-scan.ts";
 import type { Replica } from "../../../replica/replica.ts";
@@ -13,6 +14,7 @@ import { Args } from "../../../state/commands/args.ts";
 import { look } from "../../../state/commands/look.ts";
 import type { MovedKey } from "../../../state/commands/server/moved-keys.ts";
 import { slotOf } from "../../../state/commands/slot.ts";
+import { partnersOf, seriesAt } from "../../../state/commands/timeseries/links.ts";
 import type { Database } from "../../../state/keyspace/api.ts";
 import { internalKeyspace } from "../../../state/keyspace/internal-database.ts";
 import type { ChangeObserver } from "../../../state/keyspace/resident/ports.ts";
@@ -210,7 +212,22 @@ export class SlotCopies implements ChangeObserver {
   private read(db: Database, key: Buffer): void {
     this.unmark(key.toString("latin1"));
     if (this.deletes) this.values.delete(key);
-    else this.values.read(db, key);
+    else {
+      this.requireRulesKept(db, key);
+      this.values.read(db, key);
+    }
+  }
+
+  /** A single group accepts rules across slots, but a rule cannot span two groups. */
+  private requireRulesKept(db: Database, key: Buffer): void {
+    const series = seriesAt(db, key);
+    const parted = series && partnersOf(series).find((one) => this.slots[slotOf(one.key)] !== 1);
+    if (!parted) return;
+    const detail = `a rule links time series in slots ${slotOf(key)} and ${slotOf(parted.key)}`;
+    const todo =
+      "move both slots at once, or RENAME the two series so that they have the same hash tag. " +
+      "TS.INFO shows the rules of the keys that CLUSTER GETKEYSINSLOT lists";
+    throw new StrongroomError("SLOTS_MOVE_FAILED", detail, { todo });
   }
 
   /**

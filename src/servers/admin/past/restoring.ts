@@ -5,7 +5,7 @@
  */
 import type { PastPage } from "../../../node/restore/past-keys.ts";
 import type { RestorePastKeysRequest } from "../../../proto/strongroom/admin/v1/past_pb.ts";
-import { payloadOf } from "../../../state/commands/rdb/dumping.ts";
+import { copiedPayloadOf } from "../../../state/commands/rdb/dumping.ts";
 import { CommandError } from "../../../state/keyspace/errors.ts";
 import { errorOf, type Reply, textOf } from "../data/replies.ts";
 
@@ -60,7 +60,7 @@ export class Restoring {
     }
     if (dryRun) return ["EXISTS", to];
     try {
-      const payload = page.read(({ db }) => payloadOf(db, key, db.typeOf(key)));
+      const payload = page.read(({ db }) => copiedPayloadOf(db, key, db.typeOf(key)));
       // All fields of the hash had expired by then.
       if (payload === null) return "absent";
       const expiry = expireAt > 0 && !hasExpired ? String(expireAt) : "0";

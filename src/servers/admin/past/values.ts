@@ -6,7 +6,7 @@ import { type Value, ValueReply } from "../../../resp/values.ts";
 import { Args } from "../../../state/commands/args.ts";
 import type { CommandContext, CommandSpec } from "../../../state/commands/command.ts";
 import { commandNamed } from "../../../state/commands/table.ts";
-import { blobTypeOf, rowOf } from "../../../state/commands/value-types/table.ts";
+import { blobKindOf, rowOf } from "../../../state/commands/value-types/table.ts";
 import type { Database, ValueType } from "../../../state/keyspace/api.ts";
 
 const rowsMax = 1000;
@@ -82,7 +82,7 @@ function contentOf(
       return [count("xlen"), entries(ask)];
     case "blob": {
       const { kind, head } = db.blob(key);
-      const { count: length, facts } = blobTypeOf(kind).describe(head);
+      const { count: length, facts } = blobKindOf(kind).describe(head);
       return [length, facts.map((texts) => texts.map((text) => Buffer.from(text)))];
     }
   }

@@ -1,43 +1,85 @@
 /**
- * The lines of redis.conf that load or configure a module. JSON, search and Bloom filters are built
- * in, so a line is accepted if it asks for nothing else than what the node does anyway.
+ * The lines of redis.conf that load or configure a module. JSON, search, Bloom filters and time
+ * series are built in, so a line is accepted if it asks for nothing else than what the node does
+ * anyway.
  * https://redis.io/docs/latest/develop/data-types/probabilistic/configuration/
+ * https://redis.io/docs/latest/develop/data-types/timeseries/configuration/
  * @module
  */
 import { defaultOptions } from "../../../state/commands/bloom/adding.ts";
+import { defaultChunkBytes } from "../../../state/commands/timeseries/head.ts";
 
 /** The file names of Redis's and Valkey's modules, with an optional platform and version. */
 const builtIn =
-  /(^|\/)(lib)?(redis|valkey[-_]?|re)?(bloom|json|search|redisearch)([.-][^/]*)?\.(so|dylib)$/i;
+  /(^|\/)(lib)?(redis?|valkey[-_]?|re)?(bloom|json|search|timeseries)([.-][^/]*)?\.(so|dylib)$/i;
 
-/** Each parameter of Bloom filters, with its name as an argument of `loadmodule`, and its value. */
-const bloomParameters = [
-  ["bf-error-rate", "error_rate", defaultOptions.errorRate],
-  ["bf-initial-size", "initial_size", defaultOptions.capacity],
-  ["bf-expansion-factor", "expansion", defaultOptions.expansion],
-] as const;
+interface Parameter {
+  readonly name: string;
+  /** Its name as an argument of `loadmodule`. */
+  readonly argument: string;
+  /** The only value that is accepted. Null if the parameter makes no difference to any reply. */
+  readonly value: number | string | null;
+  /** Why no other value is accepted, and what to do instead. */
+  readonly advice: string;
+}
 
-function bloomProblem(fixed: number, words: readonly string[]): string | null {
-  if (words.length === 1 && Number(words[0]) === fixed) return null;
-  return (
-    `only ${fixed} is supported, because all nodes must create the same filter. Give other ` +
-    "values to BF.RESERVE or BF.INSERT"
-  );
+const parametersOf = (advice: string, rows: readonly [string, string, Parameter["value"]][]) =>
+  rows.map(([name, argument, value]): Parameter => ({ name, argument, value, advice }));
+
+/** The parameters that determine what a write does to a time series. */
+export const seriesParameters = [
+  ...parametersOf("all nodes must create the same series. Give other values to TS.CREATE", [
+    ["ts-retention-policy", "retention_policy", 0],
+    ["ts-duplicate-policy", "duplicate_policy", "block"],
+    ["ts-ignore-max-time-diff", "ignore_max_time_diff", 0],
+    ["ts-ignore-max-val-diff", "ignore_max_val_diff", 0],
+    ["ts-chunk-size-bytes", "chunk_size_bytes", defaultChunkBytes],
+    ["ts-encoding", "encoding", "compressed"],
+  ]),
+  ...parametersOf("a new series never gets rules by itself. Use TS.CREATERULE", [
+    ["ts-compaction-policy", "compaction_policy", ""],
+  ]),
+];
+
+const parameters = [
+  ...parametersOf(
+    "all nodes must create the same filter. Give other values to BF.RESERVE or BF.INSERT",
+    [
+      ["bf-error-rate", "error_rate", defaultOptions.errorRate],
+      ["bf-initial-size", "initial_size", defaultOptions.capacity],
+      ["bf-expansion-factor", "expansion", defaultOptions.expansion],
+    ],
+  ),
+  ...seriesParameters,
+  ...parametersOf("", [["ts-num-threads", "num_threads", null]]),
+];
+
+/** True if the text stands for the value that the node uses. */
+export function hasFixedValue({ value }: Parameter, text: string): boolean {
+  if (typeof value === "number") return text !== "" && Number(text) === value;
+  return value === null || text.toLowerCase() === value;
+}
+
+function valueProblem(parameter: Parameter, words: readonly string[]): string | null {
+  if (words.length === 1 && hasFixedValue(parameter, words[0])) return null;
+  const { value, advice } = parameter;
+  if (value === null) return "it needs one value";
+  return `only ${value === "" ? '""' : value} is supported, because ${advice}`;
 }
 
 function loadProblem([path = "", ...args]: readonly string[]): string | null {
   if (!builtIn.test(path))
     return (
-      "modules cannot be loaded, and only JSON, search and Bloom filters are built in. Remove " +
-      "the line if your applications do not use this module"
+      "modules cannot be loaded, and only JSON, search, Bloom filters and time series are " +
+      "built in. Remove the line if your applications do not use this module"
     );
   for (let at = 0; at < args.length; at += 2) {
     const given = args[at].toLowerCase();
-    const row = bloomParameters.find(([name, argument]) => given === name || given === argument);
+    const row = parameters.find(({ name, argument }) => given === name || given === argument);
     if (row === undefined)
       return "the module is built in, but its arguments would have no effect. Remove them";
-    const problem = bloomProblem(row[2], args.slice(at + 1, at + 2));
-    if (problem !== null) return `${row[1].toUpperCase()}: ${problem}`;
+    const problem = valueProblem(row, args.slice(at + 1, at + 2));
+    if (problem !== null) return `${row.argument.toUpperCase()}: ${problem}`;
   }
   return null;
 }
@@ -48,6 +90,6 @@ export function moduleLineProblem(
   words: readonly string[],
 ): string | null | undefined {
   if (name === "loadmodule") return loadProblem(words);
-  const row = bloomParameters.find(([parameter]) => parameter === name);
-  return row && bloomProblem(row[2], words);
+  const row = parameters.find((parameter) => parameter.name === name);
+  return row && valueProblem(row, words);
 }

@@ -11,6 +11,7 @@ import { accessesOfNew } from "../../keyspace/api.ts";
 import { defineCommand } from "../command.ts";
 import { countingHits } from "../counted.ts";
 import { databaseRange, sameObject, syntaxError } from "../errors.ts";
+import { detachCopy } from "../timeseries/links.ts";
 import { databaseAt } from "./database.ts";
 
 interface Parsed {
@@ -68,6 +69,7 @@ export const copy = defineCommand<Parsed>({
     const copied = countingHits(keyspace, () => db.exists(from)) && (replace || !into.exists(to));
     if (copied) {
       db.copy(from, into, to);
+      detachCopy(into, to);
       into.setAccesses(to, accessesOfNew);
       into.notify("g", "copy_to", to);
     }

@@ -7,7 +7,7 @@
  */
 import { defineCommand } from "../command.ts";
 import { withoutHits } from "../counted.ts";
-import { payloadOf } from "../rdb/dumping.ts";
+import { copiedPayloadOf } from "../rdb/dumping.ts";
 
 export const dump = defineCommand<Buffer>({
   name: "dump",
@@ -24,7 +24,7 @@ export const dump = defineCommand<Buffer>({
   parse: (args) => args.bytes(0),
   run({ db, keyspace }, key, reply) {
     const type = db.typeOf(key);
-    const payload = withoutHits(keyspace, () => payloadOf(db, key, type));
+    const payload = withoutHits(keyspace, () => copiedPayloadOf(db, key, type));
     if (payload === null) reply.nil();
     else reply.bulk(payload);
   },

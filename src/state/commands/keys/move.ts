@@ -7,6 +7,7 @@
  */
 import { defineCommand } from "../command.ts";
 import { databaseRange, sameObject } from "../errors.ts";
+import { announce } from "../timeseries/links.ts";
 import { databaseAt } from "./database.ts";
 
 interface Parsed {
@@ -42,6 +43,7 @@ export const move = defineCommand<Parsed>({
     if (moves) {
       db.copy(key, into, key);
       db.delete(key);
+      announce(into, key);
       db.notify("g", "move_from", key);
       into.notify("g", "move_to", key);
     }

@@ -8,6 +8,7 @@
 import { equalBytes } from "../../../base/bytes.ts";
 import { defineCommand } from "../command.ts";
 import { noSuchKey } from "../errors.ts";
+import { preloadLinked, renameLinked } from "../timeseries/links.ts";
 
 interface Parsed {
   readonly from: Buffer;
@@ -34,12 +35,12 @@ export const rename = defineCommand<Parsed>({
   preload: {
     moves: "new-name",
     keys({ db }, { from }, needs) {
-      needs.read(db, from);
+      preloadLinked(db, from, needs);
     },
   },
   run({ db }, { from, to }, reply) {
     const isSame = equalBytes(from, to);
-    if (!(isSame ? db.exists(from) : db.rename(from, to))) throw noSuchKey();
+    if (!(isSame ? db.exists(from) : renameLinked(db, from, to))) throw noSuchKey();
     if (!isSame) {
       db.notify("g", "rename_from", from);
       db.notify("g", "rename_to", to);

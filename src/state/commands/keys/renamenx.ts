@@ -7,6 +7,7 @@
  */
 import { defineCommand } from "../command.ts";
 import { noSuchKey } from "../errors.ts";
+import { preloadLinked, renameLinked } from "../timeseries/links.ts";
 
 interface Parsed {
   readonly from: Buffer;
@@ -24,7 +25,13 @@ export const renamenx = defineCommand<Parsed>({
     { flags: "RW access delete", keys: { first: 1, last: 1, step: 1 } },
     { flags: "OW insert", keys: { first: 2, last: 2, step: 1 } },
   ],
-  preload: { moves: "new-name" },
+  preload: {
+    moves: "new-name",
+    keys({ db }, { from, to }, needs) {
+      preloadLinked(db, from, needs);
+      needs.read(db, to);
+    },
+  },
   group: "generic",
   since: "1.0.0",
   summary: "Renames a key unless the new name is taken",
@@ -35,7 +42,7 @@ export const renamenx = defineCommand<Parsed>({
     if (!db.exists(from)) throw noSuchKey();
     const free = !db.exists(to);
     if (free) {
-      db.rename(from, to);
+      renameLinked(db, from, to);
       db.notify("g", "rename_from", from);
       db.notify("g", "rename_to", to);
     }

@@ -9,11 +9,13 @@ import type { Database, ValueType } from "../../keyspace/api.ts";
 import type { Budget } from "../../keyspace/budget.ts";
 import type { MemberVisitor } from "../../keyspace/collections.ts";
 import { checkStringLength } from "../limits.ts";
+import { seriesAt } from "../timeseries/links.ts";
 import { blobPayload } from "./blobs.ts";
 import { encodeIntset } from "./compact.ts";
 import { jsonPayload } from "./json.ts";
 import { hasTwoForms, ListpackWriter, listpackOf } from "./listpack.ts";
 import { rdbType, sealPayload, stringPayload } from "./payload.ts";
+import { seriesPayload } from "./series.ts";
 import { streamPayload } from "./stream-dumping.ts";
 import { encodeLength, encodeString, encodingUnits, RdbWriter } from "./strings.ts";
 import { type Dialect, timedHashPayload } from "./timed-hash.ts";
@@ -135,13 +137,22 @@ export function payloadOf(
       return streamPayload(db, key);
     case "list":
       return listPayload(db, key);
-    case "blob":
-      return blobPayload(db, key);
+    case "blob": {
+      const series = seriesAt(db, key);
+      return series === null ? blobPayload(db, key) : seriesPayload(series);
+    }
     case "hash":
     case "set":
     case "zset":
       return keyedPayload(db, key, type, dialect);
   }
+}
+
+/** Like `payloadOf`, for a copy of the value. As in Redis, that of a series has no rules. */
+export function copiedPayloadOf(db: Database, key: Buffer, type: ValueType | null): Buffer | null {
+  const series = type === "blob" ? seriesAt(db, key) : null;
+  series?.head.unlinkAll();
+  return series === null ? payloadOf(db, key, type) : seriesPayload(series);
 }
 
 function paidText({ budget }: Database, found: Buffer | null): Buffer {

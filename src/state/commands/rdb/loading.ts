@@ -13,6 +13,7 @@ import { Slices } from "../../keyspace/byte-strings.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import { type HashSecret, hashSecret } from "../../keyspace/pages/hash.ts";
 import { doubleOf } from "../doubles.ts";
+import { seriesType } from "../timeseries/type.ts";
 import { bodyLengthOf } from "../value-types/blobs.ts";
 import { formRows } from "../value-types/table.ts";
 import { blobSize, type LoadedBlob, readBlob, storeBlob } from "./blobs.ts";
@@ -21,6 +22,7 @@ import { type LoadedJson, readJson } from "./json.ts";
 import { addListpack } from "./listpack.ts";
 import { nextModuleType } from "./modules.ts";
 import { footerBytes, rdbType, streamTypes, versionIn } from "./payload.ts";
+import { type LoadedSeries, readSeries, seriesSize, storeSeries } from "./series.ts";
 import { type LoadedStream, readStream, storeStream, streamSize } from "./stream-loading.ts";
 import { decodedBytesMax, RdbReader } from "./strings.ts";
 import { readTimedHash, type TimedHash, timedLayoutOf } from "./timed-hash.ts";
@@ -31,6 +33,7 @@ export type LoadedValue =
   | LoadedBlob
   | LoadedHash
   | LoadedJson
+  | LoadedSeries
   | LoadedStream;
 
 interface LoadedHash {
@@ -225,10 +228,11 @@ function decodeWith(
   db: Pick<Database, "budget" | "secret" | "has">,
 ): LoadedValue | null {
   if (payload.length - footerBytes < 2) return null;
-  if (payload[0] === rdbType.module)
-    return nextModuleType(reader) === formRows.json
-      ? readJson(reader, db.budget)
-      : readBlob(reader, db);
+  if (payload[0] === rdbType.module) {
+    const type = nextModuleType(reader);
+    if (type === formRows.json) return readJson(reader, db.budget);
+    return type === seriesType && db.has("time-series") ? readSeries(reader) : readBlob(reader, db);
+  }
   const loaded = decodeValue(payload[0], versionIn(payload), reader);
   return loaded !== null && isComplete(loaded, db.secret) ? loaded : null;
 }
@@ -257,6 +261,7 @@ export function decodePaid(db: Database, payload: Buffer): LoadedValue | null {
 export function sizeOf(loaded: LoadedValue, keyBytes: number): ValueSize {
   if ("value" in loaded) return ValueSize.ofString(loaded.value.length);
   if (loaded.type === "stream") return streamSize(loaded);
+  if (loaded.type === "series") return seriesSize(loaded);
   if (loaded.type === "blob") {
     const { blobType, head, pieces } = loaded;
     return blobSize(head, bodyLengthOf(blobType, head), pieces.length);
@@ -291,6 +296,7 @@ export function storeLoaded(
   db.delete(key);
   if (loaded.type === "json") db.setJson(key, loaded.value);
   else if (loaded.type === "stream") storeStream(db, key, loaded);
+  else if (loaded.type === "series") storeSeries(db, key, loaded);
   else if (loaded.type === "blob") storeBlob(db, key, loaded);
   else if (loaded.type === "hash") db.hash(key).fill(loaded.members, loaded.values);
   else if (loaded.type === "zset") db.sortedSet(key).fill(loaded.members);

@@ -28,6 +28,7 @@ import {
   type CommandDefinition,
   type CommandSpec,
   defineCommand,
+  type Group,
 } from "../command.ts";
 import { ArgumentReader } from "./arguments.ts";
 
@@ -204,10 +205,11 @@ export class SearchCall {
 type Described = "name" | "arity" | "summary" | "complexity" | "arguments";
 
 interface SearchDefinition<Parsed>
-  extends Pick<CommandDefinition, Described | "audited" | "frees" | "categories"> {
+  extends Pick<CommandDefinition, Described | "audited" | "frees" | "categories" | "since"> {
+  readonly group?: Group;
   /** Given only for a command that changes definitions. */
   readonly code?: number;
-  parse(reader: ArgumentReader): Parsed;
+  parse(reader: ArgumentReader, args: Args): Parsed;
   run(call: SearchCall, parsed: Parsed, reply: Reply): void;
   /** For a read: writes this group's part. */
   part?(call: SearchCall, parsed: Parsed, out: PartWriter): void;
@@ -249,11 +251,11 @@ export interface SearchRequest<Parsed> {
 /** An error after a new option is deferred, because a lower level reports that option instead. */
 function parseRequest<Parsed>(
   args: Args,
-  parse: (reader: ArgumentReader) => Parsed,
+  parse: (reader: ArgumentReader, args: Args) => Parsed,
 ): SearchRequest<Parsed> {
   const reader = new ArgumentReader(args);
   try {
-    return { args, reader, parsed: parse(reader) };
+    return { args, reader, parsed: parse(reader, args) };
   } catch (error) {
     if (!reader.requiresFeatures) throw error;
     return {
@@ -268,6 +270,7 @@ function parseRequest<Parsed>(
 
 export function defineSearchCommand<Parsed>({
   code = 0,
+  group = "search",
   parse,
   run,
   part,
@@ -280,7 +283,7 @@ export function defineSearchCommand<Parsed>({
     code,
     flags: isWrite ? ["write", "noscript"] : ["readonly"],
     keys: { first: 0, last: 0, step: 0 },
-    group: "search",
+    group,
     readKind: "search",
     cost: { argumentUnits: 200 },
     ...(isWrite ? { logsUser: true, changesIndexes: true } : { isLocal: true, touches: false }),

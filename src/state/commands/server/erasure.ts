@@ -13,6 +13,7 @@ import { keysFrom } from "../key-args.ts";
 import { innerOf } from "../scripting/evaluate.ts";
 import { removeEvaluated } from "../scripting/stored-scripts.ts";
 import { slotOf } from "../slot.ts";
+import { Series } from "../timeseries/series.ts";
 import { changeRows, rowsChanged } from "./change-rows.ts";
 
 export const erasureRows = changeRows(
@@ -73,6 +74,42 @@ export const erasedKeys = defineCommand<ErasedKeys>({
       if (db.delete(key)) db.notify("g", "del", key);
     }
     keyspace.erasures.set(row.name, row.to);
+    reply.ok();
+  },
+});
+
+/** A series that remains, and the name of an erased key that it is or was linked to. */
+export type ErasedLink = readonly [series: Buffer, erased: Buffer];
+
+export const erasedLinksArgs = (keyspaceId: number, links: readonly ErasedLink[]): Args =>
+  Args.from([Buffer.from(String(keyspaceId)), ...links.flat()]);
+
+export const erasedLinks = defineCommand<{ keyspaceId: number; links: ErasedLink[] }>({
+  ...own,
+  name: "erasedlinks",
+  code: 0x0413,
+  arity: -2,
+  summary: "Remove the names of erased keys from the rules of time series",
+  parse(args) {
+    if (args.count % 2 !== 1) throw new StrongroomError("FORMAT_RANGE", "links of an erasure");
+    const links: ErasedLink[] = [];
+    for (let at = 1; at < args.count; at += 2) links.push([args.bytes(at), args.bytes(at + 1)]);
+    return { keyspaceId: Number(args.text(0)), links };
+  },
+  preload: {
+    pages: "named",
+    keys({ keyspace }, { keyspaceId, links }, needs) {
+      const number = keyspace.numberOf(keyspaceId);
+      if (number >= 0) for (const [key] of links) needs.read(keyspace.database(number), key);
+    },
+  },
+  run({ keyspace }, { keyspaceId, links }, reply) {
+    const number = keyspace.numberOf(keyspaceId);
+    for (const [key, erased] of number < 0 ? [] : links) {
+      const series = Series.find(keyspace.database(number), key);
+      series?.head.unlink(erased);
+      series?.save();
+    }
     reply.ok();
   },
 });

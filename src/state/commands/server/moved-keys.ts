@@ -8,13 +8,21 @@
 import { StrongroomError } from "../../../base/errors.ts";
 import type { Features } from "../../../base/feature-level.ts";
 import { CommandError } from "../../keyspace/errors.ts";
-import { applyEdits, areEdits, decodeEdits, type ValueEdits } from "../../keyspace/slots/edits.ts";
+import {
+  applyEdits,
+  areEdits,
+  decodeEdits,
+  isHeadEdit,
+  type ValueEdits,
+} from "../../keyspace/slots/edits.ts";
 import type { RowChange } from "../../keyspace/stored-rows.ts";
 import { Args } from "../args.ts";
 import { defineCommand } from "../command.ts";
 import { decodePayload, type LoadedValue, storeLoaded } from "../rdb/loading.ts";
 import { isPayload } from "../rdb/payload.ts";
-import { blobTypeOf } from "../value-types/table.ts";
+import { announce } from "../timeseries/links.ts";
+import { seriesType } from "../timeseries/type.ts";
+import { blobKindOf } from "../value-types/table.ts";
 import { rowsChanged } from "./change-rows.ts";
 
 /** The state of one key. */
@@ -61,15 +69,17 @@ function loadedFrom({ payload }: MovedKey, features: Features): LoadedValue | Va
   if (payload.length === 0) return null;
   const isValid = areEdits(payload) || isPayload(payload);
   const value = isValid ? (areEdits(payload) ? decodeEdits : decodePayload)(payload) : null;
-  if (value === null || kindsIn(value).some((kind) => !features.has(blobTypeOf(kind).feature)))
+  if (value === null || kindsIn(value).some((kind) => !features.has(blobKindOf(kind).feature)))
     throw new CommandError("ERR the value of a moved key is invalid");
   return value;
 }
 
 /** The kinds of blobs that it creates. The source may be at a higher feature level. */
 function kindsIn(value: LoadedValue | ValueEdits): number[] {
+  if (value.type === "series") return [seriesType.kind];
   if (value.type !== "blob") return [];
-  return "edits" in value ? value.edits.flatMap(({ name }) => [...name]) : [value.blobType.kind];
+  if (!("edits" in value)) return [value.blobType.kind];
+  return value.edits.filter(isHeadEdit).map(({ name }) => name[0]);
 }
 
 export const movedKeys = defineCommand<Parsed>({
@@ -98,6 +108,7 @@ export const movedKeys = defineCommand<Parsed>({
       if (value === null || (expireAt !== 0 && expireAt <= db.nowMs)) db.delete(key);
       else if ("edits" in value) {
         applyEdits(db, key, value);
+        if (kindsIn(value).includes(seriesType.kind)) announce(db, key);
         if (expireAt !== 0) db.setExpireAt(key, expireAt);
       } else storeLoaded(db, key, value, expireAt);
     }

@@ -352,6 +352,7 @@ export class OracleBlob extends OracleCollection implements BlobView {
   kind = 0;
   head: Buffer = Buffer.alloc(0);
   body = Buffer.alloc(0);
+  readonly rows = new OracleStream();
   readonly encoding = "raw";
 
   get length(): number {
@@ -404,6 +405,7 @@ export function copyOf(value: OracleValue): OracleValue {
     copy = new OracleBlob();
     copy.setHead(value.kind, value.head, value.length);
     copy.write(0, value.body);
+    copy.rows.rows = [...value.rows.rows];
   } else if (value instanceof OracleStream) {
     copy = new OracleStream();
     copy.rows = [...value.rows];

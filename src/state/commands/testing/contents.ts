@@ -29,6 +29,7 @@ export function elementsOf(db: Database, key: Uint8Array): string[] {
     const blob = db.blob(key);
     found.push(blob.head.toString("hex"));
     blob.visit(0, blob.length, (piece, offset) => found.push(`${offset} ${piece.toString("hex")}`));
+    blob.rows.visit(0, blob.rows.length, addField);
   }
   return found;
 }

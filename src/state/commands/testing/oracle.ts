@@ -139,6 +139,7 @@ class OracleDatabase implements Database {
   }
 
   wake(): void {}
+  mark(): void {}
 
   incidentally(change: () => unknown): void {
     change();

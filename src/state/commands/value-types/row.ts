@@ -30,17 +30,23 @@ export interface TypeModule {
  */
 export type ModuleItem = bigint | number | { readonly bytes: number };
 
-/**
- * A type whose values are blobs (`keyspace/pages/blob-root.ts`). Storage, DUMP and RESTORE,
- * digests, the import, the export, slot migrations and Redis replicas need nothing but this row. A
- * head is identical to the header that `commands.dump` returns.
- */
-export interface BlobType extends TypeRow {
+/** A type whose values are blobs (`keyspace/pages/blob-root.ts`). */
+export interface BlobKind extends TypeRow {
   readonly module: TypeModule;
   /** Permanent number from 1 to 255, which is stored with each value. */
   readonly kind: number;
   /** Below the level of this feature, no such value can be created. */
   readonly feature: Feature;
+  /** The number of elements, and other facts for people. */
+  describe(head: Buffer): { count: number; facts: (readonly [name: string, value: string])[] };
+}
+
+/**
+ * A kind of blob that has a body, and no rows. Storage, DUMP and RESTORE, digests, the import, the
+ * export, slot migrations and Redis replicas need nothing but this row. A head is identical to the
+ * header that `commands.dump` returns.
+ */
+export interface BlobType extends BlobKind {
   /**
    * Redis's commands that read and write a value in pieces. Their iterator is 0 when reading the
    * header, and 1 when writing it. For the body, it is one more than the offset at which a read
@@ -61,6 +67,4 @@ export interface BlobType extends TypeRow {
   itemsOf(head: Buffer): ModuleItem[];
   /** @returns null if the untrusted items have another layout. It need not check their values. */
   headOf(items: readonly ModuleItem[]): Buffer | null;
-  /** The number of elements, and other facts for people. */
-  describe(head: Buffer): { count: number; facts: (readonly [name: string, value: string])[] };
 }

@@ -8,7 +8,8 @@
 import { assert } from "../../../base/assert.ts";
 import type { Database, ValueType } from "../../keyspace/api.ts";
 import { bloomType } from "../bloom/type.ts";
-import type { BlobType, TypeRow } from "./row.ts";
+import { seriesType } from "../timeseries/type.ts";
+import type { BlobKind, BlobType, TypeRow } from "./row.ts";
 
 export const formRows = {
   string: { name: "string", noun: "a string" },
@@ -26,18 +27,25 @@ export const formRows = {
 
 export const blobTypes: readonly BlobType[] = [bloomType];
 
-export const typeRows: readonly TypeRow[] = [...Object.values(formRows), ...blobTypes];
+const blobKinds: readonly BlobKind[] = [...blobTypes, seriesType];
+
+export const typeRows: readonly TypeRow[] = [...Object.values(formRows), ...blobKinds];
 
 /** The command groups of the types that Redis has in modules. */
 export const moduleTypeGroups = typeRows.flatMap(({ module }) => module?.group ?? []);
 
-/** @param kind - That of a stored blob. */
-export function blobTypeOf(kind: number): BlobType {
-  const type = blobTypes.find((one) => one.kind === kind);
-  assert(type !== undefined, "a blob of an unknown kind");
-  return type;
+function withKind<Row extends BlobKind>(rows: readonly Row[], kind: number): Row {
+  const row = rows.find((one) => one.kind === kind);
+  assert(row !== undefined, "a blob of an unexpected kind");
+  return row;
 }
+
+/** @param kind - That of a stored blob. */
+export const blobKindOf = (kind: number): BlobKind => withKind(blobKinds, kind);
+
+/** @param kind - That of a stored blob which is not a time series. */
+export const blobTypeOf = (kind: number): BlobType => withKind(blobTypes, kind);
 
 /** @param type - The result of `db.typeOf(key)`. */
 export const rowOf = (db: Database, key: Uint8Array, type: ValueType): TypeRow =>
-  type === "blob" ? blobTypeOf(db.blob(key).kind) : formRows[type];
+  type === "blob" ? blobKindOf(db.blob(key).kind) : formRows[type];

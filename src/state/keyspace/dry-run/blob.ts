@@ -3,10 +3,10 @@
  * @module
  */
 import { price } from "../budget.ts";
-import type { BlobView, PieceVisitor } from "../collections.ts";
+import type { BlobView, PieceVisitor, StreamView } from "../collections.ts";
 import { blobChunkAt, blobChunkBytes, blobChunkCost } from "../pages/blob-root.ts";
 import type { StoredBlob } from "../types/blob.ts";
-import type { DryRunKey } from "./views.ts";
+import { type DryRunKey, DryRunStream } from "./views.ts";
 
 export class DryRunBlob implements BlobView {
   private readonly view: StoredBlob;
@@ -20,11 +20,18 @@ export class DryRunBlob implements BlobView {
     this.length = view.length;
   }
 
+  /** See `DryRunChanges.heads`. */
+  private get written(): { kind: number; head: Buffer } | undefined {
+    return this.key.changes.heads.get(this.key.name);
+  }
   get kind(): number {
-    return this.view.kind;
+    return (this.written ?? this.view).kind;
   }
   get head(): Buffer {
-    return this.view.head;
+    return (this.written ?? this.view).head;
+  }
+  get rows(): StreamView {
+    return new DryRunStream(this.view.rows, this.key);
   }
   byteAt(offset: number): number {
     return this.view.byteAt(offset);
@@ -35,11 +42,19 @@ export class DryRunBlob implements BlobView {
   beginRepeatable(): void {}
   endRepeatable(): void {}
 
-  setHead(_kind: number, head: Buffer, length: number): void {
+  setHead(kind: number, head: Buffer, length: number): void {
     const { key, view } = this;
     if (key.changes.replaces) return;
     key.rewrite();
     key.budget.charge(price.change + head.length * price.copiedByte);
+    if (length === 0) {
+      const growth = head.length - this.head.length;
+      key.changes.heads.set(key.name, { kind, head: Buffer.from(head) });
+      key.changes.grows ||= growth > 0;
+      key.budget.change(Math.max(0, growth));
+      key.budget.check();
+      return;
+    }
     // Pending writes may make this one extend the body, and new chunks go after the last one.
     key.budget.charge(price.search);
     view.isStored(Math.max(0, view.length - 1));

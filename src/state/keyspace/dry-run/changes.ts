@@ -37,6 +37,8 @@ export class DryRunChanges {
    * whole text, so the request's later commands run on these.
    */
   readonly documents = new Map<string, Buffer>();
+  /** The same for the heads of blobs without a body, which determine the rows that are written. */
+  readonly heads = new Map<string, { readonly kind: number; readonly head: Buffer }>();
   /** The offsets of the chunks that were counted in this request, by the name of their string. */
   private readonly chunks = new Map<string, Set<number>>();
   readonly pendingRemovals: PendingRemovals;
@@ -59,6 +61,7 @@ export class DryRunChanges {
 
   endRequest(): void {
     if (this.documents.size > 0) this.documents.clear();
+    if (this.heads.size > 0) this.heads.clear();
   }
 
   beginCommand(): void {
@@ -103,6 +106,7 @@ export class DryRunChanges {
     this.rewritten.set(name, bytes);
     this.chunks.delete(name);
     this.documents.delete(name);
+    this.heads.delete(name);
   }
 
   chunksOf(name: string): Set<number> {

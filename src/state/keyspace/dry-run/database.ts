@@ -130,7 +130,9 @@ class DryRunDatabase implements Database {
     return carried === null ? exists : carried.bytes > 0 || (exists && !carried.isReplaced);
   }
   typeOf(key: Uint8Array): ValueType | null {
-    return this.real.typeOf(this.named(key));
+    const { heads } = this.changes;
+    const type = this.real.typeOf(this.named(key));
+    return heads.size > 0 && heads.has(nameOf(this.number, key)) ? "blob" : type;
   }
   expireAt(key: Uint8Array): number {
     return this.real.expireAt(this.named(key));
@@ -299,6 +301,10 @@ class DryRunDatabase implements Database {
   readonly wantsFields = false;
   notify(): void {}
   wake(): void {}
+  mark(): void {
+    this.budget.charge(price.key);
+    this.budget.change(2 * keyOverheadBytes);
+  }
 
   incidentally(change: () => unknown): void {
     change();

@@ -53,10 +53,13 @@ const changes: readonly ElementChange[] = ["insert", "replace", "remove"];
 
 export const areEdits = (payload: Buffer): boolean => payload[0] === mark;
 
-/** The edit that writes the head of a blob. Unlike the edits of the body, it has a name. */
+/** The edit that writes the head of a blob. Its name is the kind. */
 export function headEdit(kind: number, head: Buffer, length: number): Edit {
   return { change: "replace", place: length, name: Buffer.of(kind), value: Buffer.from(head) };
 }
+
+/** An edit of a blob's body has no name, and that of a row has the row's key. */
+export const isHeadEdit = ({ name }: Edit): boolean => name.length === 1;
 
 export function encodeEdits({ type, edits }: ValueEdits): Buffer {
   const writer = new ByteWriter().u8(mark).u8(typeCodes[type]).u32(edits.length);
@@ -150,8 +153,14 @@ function editorOf(
   }
 }
 
-function editBlob(blob: BlobView, { place, name, value }: Edit): void {
-  const isHead = name.length > 0;
+function editBlob(blob: BlobView, edit: Edit): void {
+  const { change, place, name, value } = edit;
+  const isHead = isHeadEdit(edit);
+  if (!isHead && name.length > 0 && blob.kind !== 0 && blob.length === 0) {
+    if (change === "remove") blob.rows.delete(place, name);
+    else blob.rows.set(place, name, value);
+    return;
+  }
   // The last chunk extends beyond the body.
   const isValid = isHead ? place >= blob.length && place <= blobBytesMax : place < blob.length;
   if (!isValid) throw new CommandError("ERR the copy of a value is incomplete");

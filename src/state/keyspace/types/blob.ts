@@ -19,10 +19,12 @@ import {
   kindOffsetOf,
 } from "../pages/blob-root.ts";
 import { treeKind } from "../pages/kinds.ts";
+import { treesForm } from "../pages/page/layout.ts";
 import { editOverflow, openOverflow, overflowHeaderBytes } from "../pages/page/overflow.ts";
 import type { ElementObserver } from "../pages/ports.ts";
 import { flagsOffset, hasHeadFlag, secondTreeOffset } from "../pages/root.ts";
 import { typeBlob } from "../resident/resident.ts";
+import { StoredBlobRows } from "./blob-rows.ts";
 import { CollectionView } from "./view.ts";
 
 const none = Buffer.alloc(0);
@@ -40,16 +42,21 @@ export class StoredBlob extends CollectionView implements BlobView {
   private headBytes = 0;
   /** The offset of the head in the value of the key's record. */
   private headAt = 0;
+  private hasTree = false;
+  private rowView: StoredBlobRows | null = null;
+  private areRowsOpen = false;
 
   override open(keyspace: number, key: Buffer, id: number, nowMs: number): void {
     super.open(keyspace, key, id, nowMs);
     this.kind = this.bodyBytes = this.headBytes = 0;
+    this.hasTree = this.areRowsOpen = false;
     if (id === 0) return;
     const { entries } = this.resident;
     const buffer = entries.buffer(id);
     const start = entries.valueAt(id);
     const at = start + kindOffsetOf(buffer[start]);
     this.kind = buffer[at];
+    this.hasTree = buffer[start] === treesForm;
     this.bodyBytes = buffer.readUInt32BE(at + bodyLengthOffset);
     this.headBytes = buffer.readUInt16BE(at + headLengthOffset);
     this.headAt = at + headOffset - start;
@@ -59,8 +66,22 @@ export class StoredBlob extends CollectionView implements BlobView {
     return this.bodyBytes;
   }
 
-  private get isLong(): boolean {
-    return this.bodyBytes > blobChunkBytes;
+  get rows(): StoredBlobRows {
+    this.rowView ??= new StoredBlobRows(this.shared, () => this.addTree());
+    if (!this.areRowsOpen)
+      this.rowView.open(this.keyspace, this.key, this.hasTree ? this.id : 0, this.nowMs);
+    this.areRowsOpen = true;
+    return this.rowView;
+  }
+
+  /** Gives a blob without a body the tree for its first row. @returns its entry. */
+  private addTree(): number {
+    assert(this.id !== 0 && this.bodyBytes === 0, "rows in an absent blob, or beside a body");
+    const head = Buffer.from(this.head);
+    this.resident.beforeUpdate(this.id);
+    this.reshape(this.kind, head.length, 0, true);
+    head.copy(this.head);
+    return this.id;
   }
 
   get head(): Buffer {
@@ -85,14 +106,14 @@ export class StoredBlob extends CollectionView implements BlobView {
   /** True if reading this byte needs no chunk, or one that exists. It loads only the leaf. */
   isStored(offset: number): boolean {
     if (offset >= this.bodyBytes) return false;
-    return !this.isLong || this.collection.tree.find(blobChunkAt(offset), none, 0, 0);
+    return !this.hasTree || this.collection.tree.find(blobChunkAt(offset), none, 0, 0);
   }
 
   byteAt(offset: number): number {
     const { resident } = this;
     resident.budget.charge(price.search);
     if (offset >= this.bodyBytes) return 0;
-    if (!this.isLong) return resident.entries.buffer(this.id)[this.shortAt(offset)];
+    if (!this.hasTree) return resident.entries.buffer(this.id)[this.shortAt(offset)];
     const page = this.pageOf(offset);
     if (page === 0) return 0;
     const { store } = this.collection;
@@ -121,7 +142,7 @@ export class StoredBlob extends CollectionView implements BlobView {
       const piece = chunk.subarray(Math.max(0, from - offset), end - offset);
       return isZero(piece) || visitor(piece, Math.max(from, offset));
     };
-    if (!this.isLong) {
+    if (!this.hasTree) {
       give(this.shortBody, 0);
       return;
     }
@@ -138,7 +159,7 @@ export class StoredBlob extends CollectionView implements BlobView {
 
   /** Null unless the key has chunks that a migration or a Redis replica follows. */
   private get observer(): ElementObserver | undefined {
-    if (!this.isLong || this.resident.changeObservers.ofElements.size === 0) return undefined;
+    if (!this.hasTree || this.resident.changeObservers.ofElements.size === 0) return undefined;
     return this.collection.store.observer;
   }
 
@@ -176,12 +197,12 @@ export class StoredBlob extends CollectionView implements BlobView {
   }
 
   /** Gives the record the form for these lengths. It keeps the body, but not the head. */
-  private reshape(kind: number, headBytes: number, bodyBytes: number): void {
+  private reshape(kind: number, headBytes: number, bodyBytes: number, needsTree = false): void {
     const { id, resident } = this;
     const { entries } = resident;
-    const body = this.isLong ? none : Buffer.from(this.shortBody);
-    const isLong = bodyBytes > blobChunkBytes;
-    if (isLong && !this.isLong) this.createTree();
+    const body = this.hasTree ? none : Buffer.from(this.shortBody);
+    const isLong = bodyBytes > blobChunkBytes || needsTree || this.hasTree;
+    if (isLong && !this.hasTree) this.createTree();
     const kindAt = isLong ? secondTreeOffset : 1;
     resident.stretch(id, kindAt + headOffset + headBytes + (isLong ? 0 : bodyBytes));
     const record = this.inRecord(0, entries.valueLength(id));
@@ -191,6 +212,7 @@ export class StoredBlob extends CollectionView implements BlobView {
     record.writeUInt32BE(bodyBytes, kindAt + bodyLengthOffset);
     record.writeUInt16BE(headBytes, kindAt + headLengthOffset);
     this.kind = kind;
+    this.hasTree = isLong;
     this.bodyBytes = bodyBytes;
     this.headBytes = headBytes;
     this.headAt = kindAt + headOffset;
@@ -219,7 +241,7 @@ export class StoredBlob extends CollectionView implements BlobView {
     const end = offset + bytes.length;
     assert(id !== 0 && end <= this.bodyBytes, "a write beyond the body of a blob");
     resident.beforeUpdate(id);
-    if (!this.isLong) {
+    if (!this.hasTree) {
       resident.budget.charge(price.change + bytes.length * price.copiedByte);
       bytes.copy(resident.entries.buffer(id), this.shortAt(offset));
       return;

@@ -15,7 +15,7 @@ import { asBuffer, bytesOf, CollectionView } from "./view.ts";
 const nameOverheadBytes = 256;
 
 export class StoredStream extends CollectionView implements StreamView {
-  readonly type = typeStream;
+  readonly type: number = typeStream;
   protected readonly newKind = treeKind.stream;
 
   holdName(length: number): void {

@@ -131,6 +131,7 @@ export function analyze(
   const splitter = new WordSplitter(schema.stopWords, language, budget, terms);
   const arena = new VectorArena();
   const fields = schema.fields.map((field): AnalyzedField | null => {
+    if (document.tags !== undefined) return { terms: document.tags };
     if (field.vector !== undefined) {
       const vectors = vectorsOf(document, field, budget, arena, numbers);
       budget.pay(vectors.length * field.vector.dimensions * elementUnits);

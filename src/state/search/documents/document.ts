@@ -14,6 +14,8 @@ import type { Location } from "../schema/schema.ts";
 
 export interface StoredDocument {
   readonly content: HashView | Buffer;
+  /** Only for a time series: the terms of its labels, which replace the content. */
+  readonly tags?: readonly string[];
   readonly modified: Modified;
   /** The time at which the key or one of its fields expires, in ms since 1970, or 0 for never. */
   readonly expiresAt: number;

@@ -62,6 +62,10 @@ export class DocumentTable {
     return this.keys.strings.bytes(doc);
   }
 
+  slotOf(doc: number): number {
+    return this.slots[doc];
+  }
+
   /** Returns the documents whose keys lie in the given slots. @param slots - One byte per slot. */
   inSlots(docs: BitSet, slots: Uint8Array): BitSet {
     const found = new BitSet(docs.capacity);

@@ -5,8 +5,9 @@
  */
 
 import { formatShortDigits } from "../../../../../resp/numbers.ts";
+import { comparableParts } from "../../../../../state/commands/rdb/series.ts";
+import { seriesAt } from "../../../../../state/commands/timeseries/links.ts";
 import type { Database, ValueType } from "../../../../../state/keyspace/api.ts";
-import type { BlobView } from "../../../../../state/keyspace/collections.ts";
 import { EntryReader } from "../../../../../state/keyspace/streams/entry.ts";
 import { maxId, zeroId } from "../../../../../state/keyspace/streams/ids.ts";
 import { openStream } from "../../../../../state/keyspace/streams/stream.ts";
@@ -54,7 +55,7 @@ export class Digest {
     if (type === "string") this.mix(db.getString(key) ?? Buffer.alloc(0));
     else if (type === "json") this.mix(db.getJson(key) ?? Buffer.alloc(0));
     else if (type === "stream") this.mixStream(db, key);
-    else if (type === "blob") this.mixBlob(db.blob(key));
+    else if (type === "blob") this.mixBlob(db, key);
     else this.mixCollection(db, key, type);
     if (db.expireAt(key) > 0) this.join(Buffer.from("!!expire!!"));
   }
@@ -88,7 +89,13 @@ export class Digest {
   }
 
   /** Redis has no digest for these types, so this one serves only to compare two nodes. */
-  private mixBlob(blob: BlobView): void {
+  private mixBlob(db: Database, key: Buffer): void {
+    const series = seriesAt(db, key);
+    if (series !== null) {
+      for (const part of comparableParts(series)) this.mix(part);
+      return;
+    }
+    const blob = db.blob(key);
     this.mix(blob.head);
     blob.visit(0, blob.length, (piece, offset) => this.joinPair(Buffer.from(`${offset}`), piece));
   }
