@@ -230,6 +230,24 @@ test("data: a Bloom filter shows its size, its error rate and how full it is", a
   await root.visitor.inspect("data-bloom");
 });
 
+test("data: a time series has a chart of a chosen period, its labels and its rules", async () => {
+  const { visitor, page } = root;
+  await redis.call("TS.CREATE", "heat", "LABELS", "room", "hall");
+  await redis.call("TS.CREATE", "heat:hourly");
+  await redis.call("TS.CREATERULE", "heat", "heat:hourly", "AGGREGATION", "twa", 3_600_000);
+  const sampleOf = (n: number) => ["heat", 1_700_001_000_000 + n * 60_000, (n % 50) - 20];
+  await redis.call("TS.MADD", ...Array.from({ length: 2880 }, (_, n) => sampleOf(n)).flat());
+  await root.open("heat");
+  for (const text of ["2,880 samples", "avg per 15 min", /^2 at 2023/, /^hall$/, /^twa$/])
+    await visitor.sees(text);
+  await visitor.inspect("data-series");
+  await page.getByLabel("Aggregation").selectOption("Maximum");
+  await page.getByLabel("Period").selectOption("Newest hour");
+  for (const text of ["max per 15 s", /^9 at 2023/]) await visitor.sees(text);
+  await page.getByRole("table", { name: "Rules" }).getByRole("button").click();
+  await visitor.sees("48 samples");
+});
+
 test("data: large keys come in pages", async () => {
   const { visitor, page } = root;
   await root.open("scores");

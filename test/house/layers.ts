@@ -138,6 +138,8 @@ export const featureHooks = [
   "state/commands/command.ts",
   "state/commands/scripting/limits.ts",
   "state/commands/table.ts",
+  "state/commands/timeseries/label-query.ts",
+  "state/commands/timeseries/options.ts",
   "state/machine/machine.ts",
 ];
 

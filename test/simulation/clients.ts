@@ -33,6 +33,8 @@ export class Clients {
   private readonly witnesses = new Map<Operation, { process: NodeProcess; index: number }>();
   /** The acknowledged additions to a Bloom filter. */
   private readonly additions: Operation[] = [];
+  /** The acknowledged samples of a time series. Their tokens are their times. */
+  private readonly samples: Operation[] = [];
   private tokens = 0;
 
   constructor(group: Group) {
@@ -138,6 +140,24 @@ export class Clients {
     cluster.count("filter additions");
   }
 
+  /** Adds a sample, which may be late, to a series whose rule counts the samples. */
+  private async addSample(to: Machine): Promise<void> {
+    const { cluster } = this.group;
+    const { process } = to;
+    const [series, counts] = [`${this.prefix}series`, `${this.prefix}counts`];
+    const token = String(++this.tokens ^ 15);
+    const beganMs = cluster.world.nowMs;
+    const reply = await this.send(to, "ts.add", series, token, "1", "labels", secret, secret);
+    if (typeof reply !== "number" || process === null) return;
+    const added: Operation = { kind: "push", token, beganMs, endedMs: 0, fate: "done", length: 0 };
+    this.samples.push(added);
+    this.witnesses.set(added, { process, index: process.replica?.machine.appliedIndex ?? 0 });
+    cluster.count("samples");
+    if (this.samples.length % 16 !== 1) return;
+    await this.send(to, "ts.create", counts);
+    await this.send(to, "ts.createrule", series, counts, "aggregation", "count", "50");
+  }
+
   /** Writes a large value. @returns true if that has succeeded. */
   async fill(to: Machine): Promise<boolean> {
     const { world, plan } = this.group.cluster;
@@ -156,6 +176,7 @@ export class Clients {
       return this.send(to, name, ...words);
     }
     const level = to.process?.replica?.control.featureLevel ?? 1;
+    if (choice > 0.79 && hasFeature(level, "time-series")) return this.addSample(to);
     if (choice > 0.7 && hasFeature(level, "bloom-filters")) return this.addItem(to);
     return this.perform(world.pick(["push", "read"]), to);
   }
@@ -207,6 +228,11 @@ export class Clients {
       const reply = await this.send(leader, "bf.exists", `${this.prefix}filter`, token);
       if (reply !== true && reply !== 1)
         throw new Finding("acknowledged write lost", `${token}: ${reply}`);
+    }
+    for (const { token } of this.samples.filter((added) => !this.mayBeLost(added))) {
+      const reply = await this.send(leader, "ts.range", `${this.prefix}series`, token, token);
+      if (!Array.isArray(reply) || reply.length !== 1)
+        throw new Finding("acknowledged write lost", `the sample at ${token}: ${reply}`);
     }
   }
 }

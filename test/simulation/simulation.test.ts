@@ -37,11 +37,12 @@ test("simulation: more seeds find nothing, and a seed alone repeats its run exac
   expect(fingerprintIn(last)).toBe(fingerprintIn(all) ?? "a fingerprint");
 });
 
-test("simulation: at the newest feature level, Bloom filters keep their items", {
+test("simulation: at the newest feature level, filters and series keep their items", {
   tags: "slow",
 }, async () => {
   const output = await simulate("--seed", 27, "--count", 1, "--counts");
   expect(output).toMatch(/\d\d +filter additions/);
+  expect(output).toMatch(/\d\d +samples/);
   expect(output).toContain("1 runs, 0 findings");
 });
 

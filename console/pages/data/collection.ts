@@ -54,6 +54,8 @@ export interface KeyType {
   readonly creator: string;
   /** The command that counts the elements, and the singular noun for an element. */
   readonly length: readonly [command: string, noun: string];
+  /** Finds the count in the reply of that command, if the reply is not a number. */
+  lengthIn?(reply: Reply): number;
   /** The form inputs for a new key, and the commands that create it. */
   readonly inputs: readonly Input[];
   create(key: Bytes, values: readonly Bytes[]): Words[];

@@ -28,6 +28,7 @@ import {
 import { JsonDocument, json } from "./json.tsx";
 import { Past } from "./past.tsx";
 import { type Change, checked, type Expectation, hasType, isCut, type Redis } from "./redis.ts";
+import { series, TimeSeries } from "./series.tsx";
 import { type Edits, StringValue } from "./string.tsx";
 import { TypeBadge } from "./type-badge.tsx";
 import { keyTypes } from "./types.ts";
@@ -63,7 +64,8 @@ async function describe(general: Redis, name: Bytes) {
   const counter = keyTypes[type]?.length[0].split(" ");
   if (counter === undefined) return { ...facts, length: 0, seen: [hasType(name, type)] };
   const counting = [...counter, name];
-  const length = Number((await redis.one(counting)).text);
+  const counted = await redis.one(counting);
+  const length = keyTypes[type]?.lengthIn?.(counted) ?? Number(counted.text);
   const [reader, size] = type === "string" ? ["GET", length] : ["DUMP", memoryBytes];
   const read = size <= comparedBytesMax && redis.permits(reader) ? [reader, name] : counting;
   const reply = await redis.one(read, { previewBytes: 64 });
@@ -84,6 +86,11 @@ async function rename(redis: Redis, from: Bytes, to: Bytes, type: string): Promi
   const [dump, ttl, now] = (await redis.all(reads, longest)).map(checked);
   if (dump.kind === "nil" || ttl.text === "-2" || now.text !== type)
     throw new Error(hasType(from, type).otherwise);
+  if (keyTypes[type] === series)
+    throw new Error(
+      "The new name is in a different slot, to which the rules of a time series cannot follow. " +
+        "Names with the same {hash tag} share a slot",
+    );
   if (isCut(dump) || !redis.permits("DEL", "RESTORE"))
     throw new Error(
       "The new name is in a different slot, which requires RESTORE and DEL and works only for " +
@@ -195,6 +202,7 @@ function Value(props: Pick<KeyProps, "name" | "edits"> & { found: Description })
     return <StringValue redis={redis} name={name} length={length} edits={edits} />;
   if (keyTypes[type] === json) return <JsonDocument redis={redis} name={name} />;
   if (keyTypes[type] === bloom) return <BloomFilter redis={redis} name={name} />;
+  if (keyTypes[type] === series) return <TimeSeries redis={redis} name={name} />;
   const collections = keyTypes[type]?.collections(redis, name);
   if (collections === undefined) return <Empty title="This key does not exist." />;
   return <Elements key={type} redis={redis} collections={collections} />;

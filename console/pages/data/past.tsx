@@ -34,6 +34,7 @@ const columnTitles: Readonly<Record<string, readonly string[]>> = {
   set: ["Member"],
   list: ["Element"],
   "MBbloom--": ["Parameter", "Value"],
+  "TSDB-TYPE": ["Parameter", "Value"],
 };
 
 interface PastProps {

@@ -38,6 +38,7 @@ import {
   type Reply,
   type Words,
 } from "./redis.ts";
+import { series } from "./series.tsx";
 import { stream } from "./stream.ts";
 
 const value: Input = { label: "Value", kind: "value" };
@@ -343,4 +344,5 @@ export const keyTypes: Readonly<Record<string, KeyType | undefined>> = {
   stream,
   "ReJSON-RL": json,
   "MBbloom--": bloom,
+  "TSDB-TYPE": series,
 };

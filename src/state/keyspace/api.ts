@@ -23,7 +23,6 @@ import type {
 } from "./collections.ts";
 import type { EncodingLimits } from "./encoding-limits.ts";
 import type { CommandExecution } from "./execution.ts";
-import type { Mark } from "./marks.ts";
 import type { HashSecret } from "./pages/hash.ts";
 import type { TextRows } from "./stored-rows.ts";
 
@@ -74,6 +73,9 @@ export interface Accesses {
 
 /** The access statistics of a new key, as created by COPY. */
 export const accessesOfNew: Accesses = { idleSeconds: 0, frequency: 5 };
+
+/** What the time series of a database may have. See marks.ts. */
+export type Mark = "labels" | "links";
 
 /** Maximum number of keys that `Database.prefetch` prepares in one call. */
 export const prefetchKeysMax = 16;

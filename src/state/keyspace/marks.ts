@@ -6,12 +6,10 @@
  * @module
  */
 import { isStrongroomError } from "../../base/errors.ts";
-import type { Database } from "./api.ts";
+import type { Database, Mark } from "./api.ts";
 import { unreadable } from "./removal.ts";
 
-const allMarks = ["labels", "links"] as const;
-export type Mark = (typeof allMarks)[number];
-
+const allMarks: readonly Mark[] = ["labels", "links"];
 const empty = Buffer.alloc(0);
 const keyOf = (mark: Mark, keyspaceId: number): Buffer => Buffer.from(`${mark} ${keyspaceId}`);
 

@@ -162,6 +162,23 @@ const filters = [
   filter("a filter with many layers", "0.01", "2", "expansion", "1"),
   filter("a filter with many probes", "1e-300", "10000"),
 ];
+function series(name: string, rules: (count: number) => number, ...options: string[]): State {
+  const build = ({ count, names: { key, element } }: Shape): Line[] => [
+    ["ts.create", key, ...options, "labels", "a", "1"],
+    ...each(rules(count), (n) => [
+      ["ts.create", n === 1 ? element : `destination${n}`, "labels", "a", "1"],
+      ["ts.createrule", key, n === 1 ? element : `destination${n}`, "aggregation", "twa", "100000"],
+    ]),
+    ...each(count, (n) => [["ts.add", key, String(n), n % 4 === 0 ? "nan" : String(n / 7)]]),
+  ];
+  return { name, build };
+}
+
+const timeSeries = [
+  series("a series with a rule", () => 1),
+  series("a series with many rules", (count) => Math.min(count, 100)),
+  series("a series beyond its retention", () => 1, "retention", "2"),
+];
 const absent: State = { name: "no key", build: () => [] };
 
 const byGroup: Partial<Record<Group, State[]>> = {
@@ -176,6 +193,7 @@ const byGroup: Partial<Record<Group, State[]>> = {
   stream: streams,
   json: documents,
   bloom: filters,
+  timeseries: timeSeries,
   scripting: [],
   server: strings,
 };
@@ -183,5 +201,5 @@ const byGroup: Partial<Record<Group, State[]>> = {
 /** The states for the commands of a group. A group without a type of its own gets all types. */
 export function statesOf(group: Group): readonly State[] {
   const all = [lists[0], strings[0], hashes[1], sets[0], sortedSets[0], streams[1], documents[0]];
-  return [...(byGroup[group] ?? [...all, ...filters.slice(0, 2)]), absent];
+  return [...(byGroup[group] ?? [...all, ...filters.slice(0, 2), timeSeries[0]]), absent];
 }

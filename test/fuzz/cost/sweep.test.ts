@@ -17,6 +17,7 @@ const sample = [
   "sinterstore",
   "json.merge",
   "bf.madd",
+  "ts.madd",
   "lua",
 ];
 

@@ -4,6 +4,7 @@
  * tests add valid commands, which fill the keys.
  * @module
  */
+import { aggregators } from "../../../src/state/commands/timeseries/bucket.ts";
 import { inert, shared } from "../../../src/servers/redis/config/parameters.ts";
 import { FakeServer } from "../../../src/servers/redis/testing/fake.ts";
 import { type Argument, parseArguments } from "../../../src/state/commands/syntax.ts";
@@ -74,7 +75,18 @@ const named: readonly (readonly [RegExp, (c: Choices) => string])[] = [
   [/^[pi]id$/, (c) => c.of(["p", "q", "r"])],
   [/^(lower|upper)bound$/, (c) => c.of([integer, double])(c)],
   [/^subcommand$/, (c) => c.of(["getreg", "decode", "encoding", "todense"])],
-  [/^type$/, (c) => c.of(["string", "hash", "zset", "stream", "ReJSON-RL", "MBbloom--"])],
+  [
+    /^type$/,
+    (c) => c.of(["string", "hash", "zset", "stream", "ReJSON-RL", "MBbloom--", "TSDB-TYPE"]),
+  ],
+  [
+    /timestamp$|^align$/,
+    (c) => (c.once(3) ? c.of(["-", "+", "*", integer(c)]) : `${c.below(400)}`),
+  ],
+  [/^aggregators$/, (c) => c.list(c.of([1, 1, 3]), () => c.of(aggregators)).join()],
+  [/^reducer$/, (c) => c.of(aggregators)],
+  [/^label$/, (c) => c.of(["a", "b"])],
+  [/^filter$/, (c) => c.of(["a=m1", "a=(m1,m2,1)", "b=", "b!=", "a!=m3", "a=(", "="])],
   [/^username$/, (c) => c.of(["ann", "ann", "bob", "default"])],
   [/^rule$/, (c) => (c.once(8) ? `~${pattern(c)}` : c.of(rules))],
   [/^parameter$/, (c) => c.of(parameters)],
@@ -146,6 +158,7 @@ export class Commands {
     if (c.once(60)) return longText(c);
     if (c.once(group === "json" ? 1 : 30)) return this.json.key();
     if (c.once(group === "bloom" ? 1 : 60)) return `f${c.below(4)}`;
+    if (c.once(group === "timeseries" ? 1 : 60)) return `t${c.below(4)}`;
     const type = typeOfGroup[group ?? ""];
     if (type !== undefined) return textOf(words.keyOf(type));
     const isAny = group === null || group === "generic";
@@ -162,6 +175,7 @@ export class Commands {
     const { c } = this;
     if (type === "key") return key();
     if (/^error/.test(name) && !c.once(4)) return c.of(["0.1", "0.001", "1e-9", "1e-300"]);
+    if (name === "bucket-duration" && !c.once(4)) return `${1 + c.below(50)}`;
     if (type === "double") return double(c);
     if (type === "pattern") return pattern(c);
     if (type === "unix-time" && c.once(2)) return this.words.unixMilliseconds();

@@ -4,6 +4,11 @@
  * change reaches the innermost decoder.
  * @module
  */
+import { encodeChunk, encodeHeader } from "../../../src/state/commands/rdb/series.ts";
+import { aggregators } from "../../../src/state/commands/timeseries/bucket.ts";
+import { Head } from "../../../src/state/commands/timeseries/head.ts";
+import { Rule } from "../../../src/state/commands/timeseries/rule.ts";
+import { withSample } from "../../../src/state/commands/timeseries/samples.ts";
 import { rdbFile } from "../../../src/import/testing/rdb.ts";
 import { grownHead, newHead } from "../../../src/state/commands/bloom/head.ts";
 import { bloomType } from "../../../src/state/commands/bloom/type.ts";
@@ -194,6 +199,7 @@ export class Payloads {
       () => ["json", rdbType.module, this.document(3, this.commands.json.text())],
       () => ["json", rdbType.module, this.document(4, this.commands.json.cbor())],
       () => ["bloom", rdbType.module, this.filter()],
+      () => ["timeseries", rdbType.module, this.series()],
       () => ["stream", rdbType.oldStream, this.stream(false)],
       ...c.list(4, () => (): Value => ["stream", rdbType.stream, this.stream(true)]),
     ])();
@@ -223,6 +229,30 @@ export class Payloads {
       return `\x04${this.changed(textOf(Buffer.from(Float64Array.of(item).buffer)))}`;
     });
     return `${this.length(0x3016_e5a2_89be_f804n)}${items.join("")}\0`;
+  }
+
+  /**
+   * A value of the module type "TSDB-TYPE", whose rules may form a cycle with other such values.
+   */
+  private series(): string {
+    const { c } = this;
+    const name = (): Buffer => Buffer.from(`t${c.below(4)}`);
+    const head = new Head();
+    head.isUncompressed = c.once(2);
+    head.retention = c.of([0, 0, 50]);
+    head.source = c.once(2) ? name() : null;
+    head.labels = c.list(c.below(2), () => [Buffer.from("a"), Buffer.from("m1")] as const);
+    head.rules = c.list(c.below(3), () => {
+      const rule = new Rule(name(), c.of(aggregators), { duration: 1 + c.below(40), alignment: 3 });
+      rule.advance(null, c.below(300), 1, () => {});
+      rule.include({ time: Math.max(0, Number(rule.bucket.start)), value: 1 });
+      return rule;
+    });
+    let samples: Buffer = Buffer.alloc(0);
+    for (let left = c.of([0, 3, 100]); left > 0; left--)
+      samples = withSample(samples, c.below(300), c.below(9) / 7);
+    const header = encodeHeader(name(), head, { chunks: 1, count: 0, newest: null });
+    return `${textOf(header)}${this.changed(textOf(encodeChunk(samples, head)))}\0`;
   }
 
   /** A HyperLogLog: dense, or sparse with runs that add up to its 16,384 registers. */

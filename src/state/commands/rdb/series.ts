@@ -40,7 +40,7 @@ const encodingOption = { uncompressed: 1, compressed: 2 } as const;
 const ignoreVersion = 8;
 const ruleFlagVersion = 9;
 /** The rows in one written chunk, which then has about Redis's default size. */
-export const chunkRows = 8;
+const chunkRows = 8;
 
 const comparedSamples = 4096;
 

@@ -22,7 +22,7 @@ import { aggregatorNamed, type RangeQuery, wordAt } from "./range-options.ts";
 import { Results } from "./results.ts";
 import { seriesError, type Time } from "./time.ts";
 
-export interface Grouping {
+interface Grouping {
   readonly label: Buffer;
   readonly reducer: Aggregator;
 }

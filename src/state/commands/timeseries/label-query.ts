@@ -144,7 +144,7 @@ export function defineLabelQuery<Parsed extends { readonly filters: readonly Fil
 export const selectionSyntax = "labels?{withlabels=|label=SELECTED_LABELS*} filter=FILTER*";
 
 /** The arguments with which TS.MGET and the ranges choose series, and the labels to show. */
-export interface Selection {
+interface Selection {
   readonly filters: readonly Filter[];
   readonly choice: LabelChoice;
   /** The position after the last filter. */

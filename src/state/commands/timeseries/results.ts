@@ -14,7 +14,7 @@ const numberBytes = 8;
 const initialBytes = 256;
 
 /** Writes a value as the module of Redis does. In RESP2, 0.25 is the simple string `2.5E-1`. */
-export function replyValue(reply: Reply, value: number): void {
+function replyValue(reply: Reply, value: number): void {
   const size = Math.abs(value);
   if (reply.resp3) reply.decimal(formatDouble(value));
   else if (Object.is(value, -0)) reply.simple("-0");

@@ -44,7 +44,7 @@ const checked = (count: Time): number =>
   Math.min(Math.max(Math.floor(Number(count)) || 0, 0), countMax);
 
 /** Receives the aggregate of a closed bucket. @param start - May be negative. */
-export type ResultVisitor = (start: Time, value: number) => void;
+type ResultVisitor = (start: Time, value: number) => void;
 
 export class Rule {
   destination: Buffer;
