@@ -123,6 +123,7 @@ else if (values.only === "standby")
 else if (values.only === "queues")
   await (await import("./queues.ts")).run(options.rounds, Number(values.seconds ?? 2));
 else if (values.only === "bloom") await (await import("./bloom.ts")).run(beside);
+else if (values.only === "time-series") await (await import("./time-series.ts")).run();
 else if (values.only === "eviction") await (await import("./eviction.ts")).run();
 else if (values.only === "kvrocks")
   await (await import("./kvrocks.ts")).compareKvrocks(Number(keyCounts[0]), options);

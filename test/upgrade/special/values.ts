@@ -1,8 +1,9 @@
 /**
- * Commands for the stored log on long strings, collections with many pages, Bloom filters and JSON
- * documents.
+ * Commands for the stored log on long strings, collections with many pages, Bloom filters, time
+ * series and JSON documents.
  * @module
  */
+import { aggregators } from "../../../src/state/commands/timeseries/bucket.ts";
 import { RandomJson } from "../../../src/state/json/testing/random.ts";
 import { longStringCommands } from "../../differential/generate/long-strings.ts";
 import { Words } from "../../differential/generate/words.ts";
@@ -63,6 +64,30 @@ export const filters: readonly Command[] = [
     ),
   ]),
   ["UNLINK", "W4", "B4"],
+];
+
+const fillSeries = `for n = 1, 900 do
+  local time = n % 9 == 0 and n * 3 or n * 10
+  redis.pcall('ts.add', KEYS[1], time, n % 50 == 0 and 'nan' or n / 7, 'on_duplicate', 'sum')
+end`;
+
+/** Series with a rule of each aggregator, late samples, deletions, retention and new names. */
+export const timeSeries: readonly Command[] = [
+  ...lines(`TS.CREATE T LABELS a b; TS.CREATE R RETENTION 2000 UNCOMPRESSED; TS.CREATE R:sum
+    TS.CREATERULE R R:sum AGGREGATION sum 700`),
+  ...aggregators.flatMap((name) =>
+    lines(`TS.CREATE T:${name}; TS.CREATERULE T T:${name} AGGREGATION ${name} 130 7`),
+  ),
+  ...[..."TR"].flatMap((key) => [
+    ["EVAL", fillSeries, 1, key],
+    ["EVAL", roundTrip, 2, key, `${key}2`],
+    ...lines(`COPY ${key} ${key}3; TS.DEL ${key} 7900 8300; TS.DEL ${key} 8800 +
+      TS.MADD ${key} 8000 1 ${key} 9500 2 none 1 1; TS.INCRBY ${key} 3 TIMESTAMP 9500
+      TS.DECRBY ${key} 1 TIMESTAMP 9900; TS.ALTER ${key}2 RETENTION 50 LABELS c d; TS.INFO ${key}2
+      TS.REVRANGE ${key}3 - + COUNT 9 AGGREGATION twa,std.s 55 EMPTY; RENAME ${key} ${key}4`),
+  ]),
+  ...lines(`RENAME T:max M; DEL T:min; TS.DELETERULE T4 T:sum; TS.ADD T4 20000 1; TS.INFO T4
+    TS.GET M LATEST; TS.RANGE R:sum - + LATEST; MOVE T3 1`),
 ];
 
 /** Conditions whose operands have no match, one match and several matches, and random commands. */

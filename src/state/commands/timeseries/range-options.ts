@@ -76,9 +76,11 @@ export const isRangeKeyword = (word: string): boolean => rangeKeywords.includes(
 /** The position after the first occurrence of each keyword in [first, end). */
 export function keywordsIn(args: Args, first: number, end = args.count): Map<string, number> {
   const found = new Map<string, number>();
-  for (let at = end - 1; at >= first; at--) {
+  for (let at = first; at < end; at++) {
     const word = wordAt(args, at);
-    if (isRangeKeyword(word)) found.set(word, at + 1);
+    if (isRangeKeyword(word)) found.getOrInsert(word, at + 1);
+    // The aggregator `count` is no keyword.
+    if (word === "aggregation") at++;
   }
   return found;
 }
