@@ -123,7 +123,8 @@ else if (values.only === "standby")
 else if (values.only === "queues")
   await (await import("./queues.ts")).run(options.rounds, Number(values.seconds ?? 2));
 else if (values.only === "bloom") await (await import("./bloom.ts")).run(beside);
-else if (values.only === "time-series") await (await import("./time-series.ts")).run();
+else if (values.only === "time-series")
+  await (await import("./time-series.ts")).run(Number(values.size ?? 10_000_000));
 else if (values.only === "eviction") await (await import("./eviction.ts")).run();
 else if (values.only === "kvrocks")
   await (await import("./kvrocks.ts")).compareKvrocks(Number(keyCounts[0]), options);

@@ -34,8 +34,8 @@ It is part of the packages and of the site that \`npm run docs\` serves, and eve
 \`/docs/commands.md\` on its admin port.
 `;
 
-const modules = `Modules cannot be loaded, so all commands of time series and of the other
-probabilistic types (\`TS.*\`, \`CF.*\`, \`CMS.*\`, \`TOPK.*\`, \`TDIGEST.*\`) are missing, too.
+const modules = `Modules cannot be loaded, so all commands of the other
+probabilistic types (\`CF.*\`, \`CMS.*\`, \`TOPK.*\`, \`TDIGEST.*\`) are missing, too.
 [The search guide](search.md#what-is-not-supported) lists the missing \`FT.*\` commands.
 `;
 

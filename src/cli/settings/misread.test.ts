@@ -61,6 +61,8 @@ test.for([
   "loadmodule /usr/lib/valkey/libjson.so",
   "loadmodule /usr/lib/valkey/libvalkey_bloom.so",
   "loadmodule /opt/redisbloom.so ERROR_RATE 0.01 INITIAL_SIZE 100",
+  "loadmodule /usr/local/lib/redis/modules/redistimeseries.so DUPLICATE_POLICY BLOCK NUM_THREADS 4",
+  'ts-retention-policy 0\nts-encoding COMPRESSED\nts-compaction-policy ""\nts-num-threads 8',
   "bf-error-rate 0.010\nbf-initial-size 100\nbf-expansion-factor 2",
 ])("modules: %j is what the node does anyway", (text) => {
   expect(read(text).file.withoutEffect).toEqual([]);
@@ -71,4 +73,7 @@ test.for([
   ["loadmodule /opt/redisbloom.so ERROR_RATE 0.001", "only 0.01"],
   ["loadmodule /opt/redisearch.so MAXSEARCHRESULTS 10", "arguments would have no effect"],
   ["bf-initial-size 1000", "only 100"],
+  ["ts-duplicate-policy last", "only block"],
+  ["loadmodule /opt/redistimeseries.so RETENTION_POLICY 60000", "only 0"],
+  ["ts-compaction-policy max:1m:1h", "TS.CREATERULE"],
 ])("modules: %j is refused", ([text, problem]) => expect(() => read(text)).toThrow(problem));

@@ -12,7 +12,7 @@ import { receiveKeys, removeKeys } from "./internal.ts";
 import { payloadCommands } from "./payloads.ts";
 import { useScripts } from "./scripts.ts";
 import { sendLogged } from "./session.ts";
-import { filters, jsonCommands, largeCollections, longStrings } from "./values.ts";
+import { filters, jsonCommands, largeCollections, longStrings, timeSeries } from "./values.ts";
 
 /** The time that `useSpecialCases` lets pass. */
 export const specialMs = 1000;
@@ -28,6 +28,7 @@ export async function useSpecialCases(test: TestNode, c: Choices, pass: (ms: num
   for (const commands of [payloadCommands(c), longStrings(c), jsonCommands(c), largeCollections])
     await sendLogged(client, commands);
   await sendLogged(client, filters);
+  await sendLogged(client, timeSeries);
   await client.call("ACL", "SETUSER", ...writeOnlyUser, "nopass");
   for (const example of examples) await runExample(client, example, example.feature);
   await receiveKeys(test, client);

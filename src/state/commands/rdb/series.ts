@@ -1,6 +1,6 @@
 /**
  * Time series in RDB data: a header with the settings, labels and rules, and then chunks of
- * samples. The layout was observed from Redis 8.8, and docs/formats/collections.md describes it.
+ * samples. The layout was observed from Redis 8.8.
  *
  * Hazard: payloads come from clients, and a head that could not be read again would halt the node.
  * Every field is therefore bounded, and the counters that Redis believes are recomputed.
