@@ -51,9 +51,10 @@ export function classifyRead(state: ControlState, header: EntryTurn, index: numb
 }
 
 /**
- * Checks an entry of a shared log before it is applied. That log is untrusted. An entry with no
- * effect would not be authenticated, so equal positions could hide different histories. An honest
- * leader never writes such an entry, because it sends control entries one at a time.
+ * Checks an entry of a shared log, which is untrusted, before it is applied. An entry that would
+ * have no effect is rejected instead of skipped: a skipped entry is never authenticated, so two
+ * nodes could reach the same position with different histories. An honest leader never writes such
+ * an entry, because it sends control entries one at a time.
  * @param document - The node's keyring, which may be ahead of the state.
  * @throws LOG_ENTRY_FORGED, LOG_HISTORY_BROKEN.
  */

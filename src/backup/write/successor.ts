@@ -28,7 +28,10 @@ import {
 
 export interface Successor {
   readonly author: Author;
-  /** False if only one of the two facts holds, so that this node's setting may be at fault. */
+  /**
+   * True if the recovery found the group's timeline at this destination, and the group last wrote
+   * to the same address. If only one of these holds, this node's `backup` setting may be wrong.
+   */
   readonly isAtOwnDestination: boolean;
 }
 

@@ -51,7 +51,7 @@ export const recordTextAt = recordNonceAt + 12;
 export const recordTagBytes = 16;
 /** Size of an encrypted put without its body: 80 bytes. */
 export const sealedPutOverhead = recordTextAt + recordTagBytes;
-/** Average memory that the store's index needs for one record, including its free slots. */
+/** Memory to allow for one record in the store's index, including its share of the free slots. */
 export const indexedRecordBytes = 64;
 
 const controlKeyAt = 13;

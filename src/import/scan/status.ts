@@ -84,8 +84,9 @@ export async function statusOf(source: ScanSource, isCluster: boolean): Promise<
 }
 
 /**
- * Why the feed cannot be trusted since the earlier status, or null if it can.
- * @param isConfigured - True if the feed depends on the source's configuration.
+ * Compares two statuses of the source to detect changes that the change feed may have missed.
+ * @param isConfigured - True if the feed uses keyspace notifications, which CONFIG SET can disable.
+ * @returns the reason why changes may be missing, or null if there is none.
  */
 export function gapBetween(earlier: SourceStatus, now: SourceStatus, isConfigured: boolean) {
   if (now.runId !== earlier.runId) return "another server has taken the source's place";

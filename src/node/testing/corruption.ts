@@ -22,8 +22,8 @@ const largeBytes = 3000;
 
 /**
  * Corrupts records. A second call repairs them.
- * @param bytesMin - Corruption only larger records; by default only those of large values.
- * @param every - Of these, corruption one in `every`.
+ * @param bytesMin - Corrupts only larger records; by default only those of large values.
+ * @param every - Of these, corrupts one in `every`.
  */
 export function rotStore(disk: MemoryDisk, bytesMin = largeBytes, every = 1): void {
   let found = 0;

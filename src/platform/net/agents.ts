@@ -154,8 +154,8 @@ class TunnelAgent extends HttpsAgent {
 }
 
 /**
- * The options for the authorities in a file, which is read again for each connection. While its
- * volume hangs, the last contents stay in use.
+ * Returns agent options that reread a file of certificate authorities for each connection. If a
+ * read stalls because the file's volume hangs, the connection uses the previous contents.
  */
 export function followingAuthorities(
   first: string,

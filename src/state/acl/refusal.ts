@@ -22,8 +22,9 @@ export function accessOf(spec: CommandSpec): CommandAccess {
 const knownNames = new Map<string, CommandAccess>();
 
 /**
- * For Redis commands that the server handles itself, such as PUBLISH and CONFIG GET. Only those
- * that scripts can call need rules for their arguments.
+ * Describes the access of a command that has no `CommandSpec` because the server handles it itself,
+ * such as PUBLISH or CONFIG GET. Only scripts are checked this way, so the only argument that needs
+ * a rule is the channel of PUBLISH and SPUBLISH.
  * @param name - In lower case, without subcommand.
  */
 export function accessNamed(name: string, args: Args): CommandAccess {

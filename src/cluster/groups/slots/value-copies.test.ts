@@ -32,10 +32,10 @@ function openNode(clockOffsetMs = 0): Promise<TestNode> {
 }
 
 /**
- * Moves all slots.
- * @param meanwhile - Runs after each request to the target, unless clients have to wait.
- * @param whileHeld - Runs after the other requests.
- * @returns the row of the move, and the size of the largest request.
+ * Migrates all slots from the source to the target.
+ * @param meanwhile - Runs after each request to the target, until the source holds its clients.
+ * @param whileHeld - Runs after each request from then on.
+ * @returns the source's stored record of the migration, and the size of the largest request.
  */
 async function move(
   source: TestNode,

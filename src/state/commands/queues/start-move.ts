@@ -1,6 +1,7 @@
 /**
- * Records a move task for the messages that are visible now. The leader then proposes its steps.
- * Reply: the number of these messages, or nil if a task of the queue is running.
+ * Starts a task that moves the currently visible messages out of a dead-letter queue (SQS's
+ * StartMessageMoveTask). This command only records the task, and the leader then proposes its
+ * steps. Reply: the number of messages to move, or nil if the queue already has a running task.
  * @module
  */
 import { Catalog } from "./catalog.ts";

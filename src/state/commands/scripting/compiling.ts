@@ -14,9 +14,10 @@ import { keptBytesMax } from "../../lua/runtime.ts";
 const bytesPerUnit = 8;
 
 /**
+ * Returns the code of a script or library, and charges the budget for compiling it.
  * @param digest - SHA-1 of the source.
- * @param load - Compiles the source with at most this fuel, or finds its code in memory. If the
- *   fuel is insufficient, the charge fails in both cases.
+ * @param load - Compiles the source with at most this fuel, or finds its code in memory. Code from
+ *   memory costs the same, so an insufficient budget fails in both cases.
  * @throws CommandError if the source is invalid; OverBudget.
  */
 export function compiled<Code extends { readonly image: MemoryImage }>(

@@ -14,7 +14,10 @@ import { AggregateOptions } from "./aggregate-syntax.ts";
 import { type ArgumentReader, badArguments } from "./arguments.ts";
 import { escapeName, parseScorer, QueryRequest } from "./query-request.ts";
 
-/** The name of the distance in the vector query, and of a vector that is not in PARAMS. */
+/**
+ * FT.HYBRID is translated into a text query and a vector query. The vector query yields its
+ * distance under this name. It also names the parameter for a vector that was not given in PARAMS.
+ */
 export const internalName = "__hybrid_vector";
 export const scoreName = "__score";
 

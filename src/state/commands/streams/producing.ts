@@ -18,8 +18,8 @@ export const wrongProduction = (text: string): CommandError =>
   new CommandError(`ERR syntax error, ${text}`);
 
 /**
- * Parses the option at `at`; null for another argument.
- * @param earlier - The result for an earlier option of the command.
+ * Parses IDMP or IDMPAUTO at position `at`, or returns null if that argument is something else.
+ * @param earlier - The command's previous such option, if any, which makes this one an error.
  * @throws CommandError
  */
 export function messageAt(

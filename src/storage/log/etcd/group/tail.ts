@@ -79,8 +79,9 @@ export class LogTail {
   }
 
   /**
-   * @returns false if it was the newest entry, which truncation always keeps, so the log must have
-   *   been replaced.
+   * Records that an entry has been deleted from etcd.
+   * @returns false if the log must have been replaced: this node is not the leader, and the deleted
+   *   entry was the newest one, which truncation always keeps.
    */
   removed(index: number): boolean {
     if (index > this.last) this.ahead.delete(index);
