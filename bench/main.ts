@@ -40,6 +40,7 @@ const { values } = parseArgs({
     free: { type: "boolean", default: false },
     mean: { type: "boolean", default: false },
     size: { type: "string" },
+    samples: { type: "string" },
     chart: { type: "string" },
     texts: { type: "string" },
     documents: { type: "string", multiple: true },
@@ -124,7 +125,7 @@ else if (values.only === "queues")
   await (await import("./queues.ts")).run(options.rounds, Number(values.seconds ?? 2));
 else if (values.only === "bloom") await (await import("./bloom.ts")).run(beside);
 else if (values.only === "time-series")
-  await (await import("./time-series.ts")).run(Number(values.size ?? 10_000_000));
+  await (await import("./time-series.ts")).run(Number(values.samples ?? 10_000_000));
 else if (values.only === "eviction") await (await import("./eviction.ts")).run();
 else if (values.only === "kvrocks")
   await (await import("./kvrocks.ts")).compareKvrocks(Number(keyCounts[0]), options);
