@@ -29,7 +29,8 @@ function weighted(points: Pair[], start: number, end: number): number {
   if (from >= to) return (points.find(([time]) => time === from) as Pair)[1];
   const areas = points.slice(1).map(([right, high], n) => {
     const [left, low] = points[n];
-    const [a, b] = [Math.max(left, from), Math.min(right, to)];
+    const a = Math.max(left, from);
+    const b = Math.min(right, to);
     return Math.max(0, b - a) * (low + (((a + b) / 2 - left) * (high - low)) / (right - left));
   });
   return sum(areas) / (to - from);
@@ -41,10 +42,13 @@ function aggregate(name: string, samples: Pair[]): number | null {
   if (name === "countall") return samples.length;
   if (name === "countnan") return samples.length - values.length || null;
   if (values.length === 0) return null;
-  const [min, max] = [Math.min(...values), Math.max(...values)];
+  const min = Math.min(...values);
+  const max = Math.max(...values);
   const spread = variance(values, Number(name.endsWith(".s")));
   if (name.includes(".")) return name.startsWith("std") ? Math.sqrt(spread) : spread;
-  const [count, first, last] = [values.length, values[0], values.at(-1)];
+  const count = values.length;
+  const first = values[0];
+  const last = values.at(-1);
   const simple = { min, max, range: max - min, sum: sum(values), count, first, last };
   return { ...simple, avg: sum(values) / count, twa: 0 }[name] as number;
 }

@@ -113,7 +113,8 @@ test("labels: several groups answer as one node does, also after a migration", a
       expect(await cluster.at(1).send(line), line).toEqual(await single.send(line));
   };
   await compare();
-  const [owner, slot] = [cluster.ownerOf("t7"), slotOf(Buffer.from("t7"))];
+  const owner = cluster.ownerOf("t7");
+  const slot = slotOf(Buffer.from("t7"));
   await cluster.migrate(owner, (owner + 1) % 2, `${slot}`);
   await compare();
 });

@@ -14,8 +14,8 @@
  * @module
  */
 import { type ItemReader, type ItemWriter, Rule } from "./rule.ts";
-import { putValue, type Sample, sampleAt, viewOf } from "./samples.ts";
-import { putTime, type Time, timeAt } from "./time.ts";
+import { putValue, type Sample, sampleAt, timeIn, viewOf } from "./samples.ts";
+import { putTime, type Time } from "./time.ts";
 
 /** The position of each, plus one, is its number in the stored format and in RDB data. */
 export const policies = ["block", "last", "first", "min", "max", "sum"] as const;
@@ -28,6 +28,7 @@ export const defaultChunkBytes = 4096;
 export const descriptionBytesMax = 60_000;
 
 const lengthBytes = 2;
+const labelsOffset = 38;
 /** The size of the largest rule, without the name of its destination. */
 const ruleBytesMax = 128;
 const none = Buffer.alloc(0);
@@ -63,12 +64,10 @@ const writer = new HeadWriter();
 
 class HeadReader implements ItemReader {
   private readonly bytes: Buffer;
-  private readonly view: DataView;
   at = 0;
 
   constructor(bytes: Buffer) {
     this.bytes = bytes;
-    this.view = viewOf(bytes);
   }
 
   private take(length: number): number {
@@ -76,10 +75,10 @@ class HeadReader implements ItemReader {
     return this.at - length;
   }
   unsigned(): Time {
-    return timeAt(this.view, this.take(8));
+    return timeIn(this.bytes, this.take(8));
   }
   double(): number {
-    return this.view.getFloat64(this.take(8), true);
+    return this.bytes.readDoubleLE(this.take(8));
   }
   small(length: number): number {
     return this.bytes.readUIntLE(this.take(length), length);
@@ -92,6 +91,10 @@ class HeadReader implements ItemReader {
 
 export const labelBytesOf = ([name, value]: Label): number =>
   2 * lengthBytes + name.length + value.length;
+
+/** Like `Head.hasLinks`, without decoding. */
+export const hasLinksIn = (head: Buffer): boolean =>
+  head.readUInt16LE(labelsOffset + lengthBytes + head.readUInt16LE(labelsOffset)) > 0;
 
 export class Head {
   /** In milliseconds before the newest sample, or 0 to keep all samples. */

@@ -6,10 +6,10 @@
  */
 import type { Database } from "../../keyspace/api.ts";
 import type { KeyPreload } from "../command.ts";
-import { descriptionBytesMax } from "./head.ts";
+import { descriptionBytesMax, Head, hasLinksIn } from "./head.ts";
 import type { Rule } from "./rule.ts";
 import type { Sample } from "./samples.ts";
-import { type Cost, Series, tooMuchDescription } from "./series.ts";
+import { type Cost, Series, seriesBlobAt, tooMuchDescription } from "./series.ts";
 import { later } from "./time.ts";
 
 /**
@@ -59,7 +59,9 @@ export function openSampleOf(destination: Series): Sample | null {
 /** See `PreloadHints.keys`. Loads a key, and the keys that it is linked to if it is a series. */
 export function preloadLinked(db: Database, key: Buffer, needs: KeyPreload): void {
   needs.read(db, key);
-  for (const name of seriesAt(db, key)?.head.links ?? []) needs.read(db, name);
+  const head = seriesBlobAt(db, key)?.head;
+  if (head === undefined || !hasLinksIn(head)) return;
+  for (const name of Head.decode(Buffer.from(head)).links) needs.read(db, name);
 }
 
 /** Saves series whose links have changed. @throws CommandError before any change. */

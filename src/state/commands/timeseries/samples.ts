@@ -20,13 +20,18 @@ export type SampleVisitor = (time: Time, value: number) => unknown;
 export const viewOf = (bytes: Buffer): DataView =>
   wordsOf(bytes) ?? new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 
+/** Like `timeAt`. For a few samples, this is cheaper than creating a view. */
+export function timeIn(samples: Buffer, at: number): Time {
+  const high = samples.readUInt32LE(at + 4);
+  return high < 2 ** 21 ? high * 2 ** 32 + samples.readUInt32LE(at) : samples.readBigUInt64LE(at);
+}
+
 export const countOf = (samples: Buffer): number => samples.length / sampleBytes;
 
 /** @param n - The position of the sample. -1 is the last one. */
 export function sampleAt(samples: Buffer, n: number): Sample {
   const at = n < 0 ? samples.length - sampleBytes : n * sampleBytes;
-  const view = viewOf(samples);
-  return { time: timeAt(view, at), value: view.getFloat64(at + valueOffset, true) };
+  return { time: timeIn(samples, at), value: samples.readDoubleLE(at + valueOffset) };
 }
 
 /** Hazard: CPUs differ in the bits of a computed NaN, but replicas must store the same. */
@@ -37,22 +42,24 @@ export function putValue(view: DataView, at: number, value: number): void {
 
 /** The offset of the first sample at or after a time, or the length if there is none. */
 export function offsetOf(samples: Buffer, time: Time): number {
-  const view = viewOf(samples);
   let at = samples.length;
-  while (at > 0 && timeAt(view, at - sampleBytes) >= time) at -= sampleBytes;
+  while (at > 0 && timeIn(samples, at - sampleBytes) >= time) at -= sampleBytes;
   return at;
 }
+
+const packed = Buffer.alloc(sampleBytes);
+const packedView = viewOf(packed);
 
 /** A copy in which the sample has been inserted, or has replaced one with the same time. */
 export function withSample(samples: Buffer, time: Time, value: number): Buffer {
   const at = offsetOf(samples, time);
-  const replaces = at < samples.length && timeAt(viewOf(samples), at) === time;
+  const replaces = at < samples.length && timeIn(samples, at) === time;
   const copy = Buffer.allocUnsafe(samples.length + (replaces ? 0 : sampleBytes));
   copy.set(samples);
   if (!replaces) copy.copyWithin(at + sampleBytes, at, samples.length);
-  const view = viewOf(copy);
-  putTime(view, at, time);
-  putValue(view, at + valueOffset, value);
+  putTime(packedView, 0, time);
+  putValue(packedView, valueOffset, value);
+  copy.set(packed, at);
   return copy;
 }
 

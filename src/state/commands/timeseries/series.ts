@@ -81,6 +81,12 @@ export const tooMuchDescription = (): CommandError =>
       "the names of its source and destinations. Nothing was changed",
   );
 
+/** Null if the key does not exist, or has another type. */
+export function seriesBlobAt(db: Database, key: Buffer): BlobView | null {
+  const blob = db.typeOf(key) === "blob" ? db.blob(key) : null;
+  return blob?.kind === seriesType.kind ? blob : null;
+}
+
 export class Series {
   readonly db: Database;
   readonly key: Buffer;
@@ -96,8 +102,8 @@ export class Series {
 
   /** @returns null if the key does not exist, or has another type. */
   static find(db: Database, key: Buffer): Series | null {
-    const blob = db.typeOf(key) === "blob" ? db.blob(key) : null;
-    if (blob?.kind !== seriesType.kind) return null;
+    const blob = seriesBlobAt(db, key);
+    if (blob === null) return null;
     const bytes = Buffer.from(blob.head);
     const head = Head.decode(bytes);
     const rulesUnits = head.rules.length * seriesPrice.rule;
