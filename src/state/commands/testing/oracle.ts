@@ -45,6 +45,10 @@ interface Entry {
 
 const keyText = (key: Uint8Array): string => Buffer.from(key).toString("latin1");
 
+/** A blob needs only a head, because a time series has no body. */
+const isAbsent = (value: OracleValue): boolean =>
+  value instanceof OracleBlob ? value.kind === 0 : value.length === 0;
+
 class OracleDatabase implements Database {
   readonly has = allFeatures.has;
   readonly number: number;
@@ -89,7 +93,7 @@ class OracleDatabase implements Database {
     const modified = { index: ++this.owner.index, ordinal: 0 };
     const value = Buffer.alloc(0);
     const entry: Entry = { type, value, elements, raw: false, expireAt: at, modified };
-    if (elements.length > 0) this.entries.set(keyText(key), entry);
+    if (!isAbsent(elements)) this.entries.set(keyText(key), entry);
     return entry;
   }
 
@@ -97,7 +101,7 @@ class OracleDatabase implements Database {
   private attach(key: Uint8Array, entry: Entry, elements: OracleValue): void {
     elements.changed = () => {
       entry.modified = { index: ++this.owner.index, ordinal: 0 };
-      if (elements.length === 0) this.entries.delete(keyText(key));
+      if (isAbsent(elements)) this.entries.delete(keyText(key));
       else this.entries.set(keyText(key), entry);
     };
   }
