@@ -39,9 +39,15 @@ export class Findings {
   /** True once `alters` has been called. */
   isInexact = false;
   /** True if the source is running, so that its search indexes are copied separately. */
-  copiesIndexes = false;
+  isSourceRunning = false;
   /** See `Target.valueBytesMax`. */
   valueBytesMax = Infinity;
+  /** See `Target.storesSeries`. */
+  storesSeries = true;
+  /** True if the target has several groups, so that linked keys must share a slot. */
+  hasSeveralGroups = false;
+  /** True if a command may create another series in the target. See series-settings.ts. */
+  rereadsNewSeries = false;
   private readonly report: Report;
   private readonly listsAll: boolean;
   private readonly known = new Set<string>();
@@ -103,7 +109,7 @@ export class Findings {
 
   /** Reports that RDB data or a command stream has the data of a search module. */
   skipsIndexes(): void {
-    if (this.copiesIndexes) return;
+    if (this.isSourceRunning) return;
     const advice = "run FT.CREATE again, or import from the running server";
     this.mention(`left out: any search indexes, because a file import cannot read them; ${advice}`);
   }

@@ -13,6 +13,7 @@ import { FencedFlush } from "./flush.ts";
 import { readIndexes } from "./indexes/copy.ts";
 import { type ImportRecord, readRecord } from "./record.ts";
 import { checkStop, type ImportRequest, mebibytes } from "./report.ts";
+import { readSeriesSettings } from "./series-settings.ts";
 import type { Shard } from "./shards.ts";
 import type { Survey } from "./survey.ts";
 import { keyCounts, type Route, type Target, takenOver, together } from "./target.ts";
@@ -58,8 +59,10 @@ interface GroupState {
 
 export function findingsOf(request: ImportRequest, target: Target): Findings {
   const findings = new Findings(request.report, request.skips, request.checks);
-  findings.copiesIndexes = "source" in request;
+  findings.isSourceRunning = "source" in request;
   findings.valueBytesMax = target.valueBytesMax;
+  findings.storesSeries = target.storesSeries;
+  findings.hasSeveralGroups = target.hasSeveralGroups;
   return findings;
 }
 
@@ -170,6 +173,7 @@ export async function prepareTarget(plan: Plan): Promise<Records> {
   }
   const states = await target.each(stateOf);
   await readIndexes(plan.masters ?? [], findings);
+  await readSeriesSettings(plan.masters ?? [], findings);
   refuse(evictionError(states), findings.refusal());
   if (!flushes && records.some(Boolean) && plan.continues(records)) return records;
   refuse(filledError(plan, states, records));
@@ -206,6 +210,7 @@ export async function checkImport(plan: Plan): Promise<void> {
   const { target, request, findings } = plan;
   const survey = await plan.survey();
   await survey.run(() => readIndexes(plan.masters ?? [], findings));
+  await readSeriesSettings(plan.masters ?? [], findings);
   const records = await recordsOf(plan);
   const states = await target.each(stateOf);
   const continues = records.some(Boolean) && plan.continues(records);

@@ -7,12 +7,14 @@
 import type { Word } from "../resp/requests.ts";
 import { decodePayload, type LoadedValue } from "../state/commands/rdb/loading.ts";
 import { entriesIn } from "../state/commands/rdb/stream-nodes.ts";
+import { rowBytesMax } from "../state/commands/timeseries/series.ts";
 import { blobTypes } from "../state/commands/value-types/table.ts";
 import { blobChunkBytes } from "../state/keyspace/pages/blob-root.ts";
 import { chunkBytes } from "../state/keyspace/pages/chunks.ts";
 import type { Findings } from "./findings.ts";
 import { corrupted, type RdbInput } from "./rdb/input.ts";
 import { RdbLoader } from "./rdb/loader.ts";
+import { appendCommand } from "./rdb/series.ts";
 import { checkStop, mebibytes, type Report } from "./report.ts";
 import { owns, type Shard } from "./shards.ts";
 import type { Target } from "./target.ts";
@@ -22,6 +24,7 @@ const keyBytes = 100;
 const elementBytes = 2;
 /** The usual contents of a collection's page. */
 const pageBytes = 1400;
+const seriesPageBytes = 4 * rowBytesMax;
 
 const bytesOf = (words: readonly Word[]): number =>
   words.reduce((sum, { length }) => sum + length + elementBytes, 0);
@@ -41,6 +44,8 @@ function addedBy(words: readonly Word[]): { bytes: number; pages: number } {
   if (value === null) throw corrupted("a value is invalid");
   const elements: readonly Word[] = value === undefined ? words.slice(2) : elementsOf(value);
   const isBlob = blobTypes.some(({ commands }) => commands.load === words[0]);
+  if (value?.type === "series" || words[0] === appendCommand)
+    return { bytes: bytesOf(elements), pages: bytesOf(elements) / seriesPageBytes };
   // A long element is split into chunks, which are much larger than pages, except in a blob.
   const pagesOf = ({ length }: Word): number =>
     Math.max(

@@ -5,6 +5,7 @@
  */
 
 import { isStrongroomError, StrongroomError } from "../base/errors.ts";
+import { hasFeature } from "../base/feature-level.ts";
 import { type RetryPolicy, retry } from "../base/retry.ts";
 import { slotCount } from "../base/slots.ts";
 import { keepAliveTime } from "../platform/process/scheduler.ts";
@@ -57,10 +58,17 @@ export function keyCountsIn(info: string): Map<number, number> {
   return new Map(rows.map(([, database, keys]) => [Number(database), Number(keys)]));
 }
 
-function valueLimitOf({ endpoint }: Shard): Promise<number> {
+type Abilities = Pick<Target, "valueBytesMax" | "storesSeries">;
+
+function abilitiesOf({ endpoint }: Shard): Promise<Abilities> {
   return withClient(RedisClient.open(endpoint, "target"), async (client) => {
-    const info = String(await client.call("INFO", "memory"));
-    return Number(/^value_bytes_max:(\d+)/m.exec(info)?.[1] ?? Infinity);
+    const info = String(await client.call("INFO", "server", "memory"));
+    // Versions that lack this field also lack time series.
+    const level = Number(/^strongroom_feature_level:(\d+)/m.exec(info)?.[1] ?? 1);
+    return {
+      valueBytesMax: Number(/^value_bytes_max:(\d+)/m.exec(info)?.[1] ?? Infinity),
+      storesSeries: hasFeature(level, "time-series"),
+    };
   });
 }
 
@@ -69,13 +77,18 @@ export class Target {
   readonly databaseCount: number;
   /** The longest argument that the target accepts. It closes the connection after a longer one. */
   readonly valueBytesMax: number;
+  /** False below the feature level of time series. */
+  readonly storesSeries: boolean;
+  readonly hasSeveralGroups: boolean;
   private readonly skips: boolean;
 
-  private constructor(groups: readonly Shard[], skips: boolean, valueBytesMax: number) {
-    this.valueBytesMax = valueBytesMax;
+  private constructor(groups: readonly Shard[], skips: boolean, abilities: readonly Abilities[]) {
+    this.valueBytesMax = Math.min(...abilities.map(({ valueBytesMax }) => valueBytesMax));
+    this.storesSeries = abilities.every(({ storesSeries }) => storesSeries);
+    this.hasSeveralGroups = groups[0].slots !== null;
     this.skips = skips;
     this.groups = groups;
-    this.databaseCount = groups[0].slots === null ? databasesMax : 1;
+    this.databaseCount = this.hasSeveralGroups ? 1 : databasesMax;
   }
 
   /** @throws IMPORT_TARGET_FOREIGN; IMPORT_TARGET_FAILED, as do all methods. */
@@ -92,7 +105,7 @@ export class Target {
       if (served < slotCount) throw sideError("target", "some hash slots have no leader");
       return shards;
     });
-    return new Target(groups, skips, Math.min(...(await Promise.all(groups.map(valueLimitOf)))));
+    return new Target(groups, skips, await Promise.all(groups.map(abilitiesOf)));
   }
 
   /** Connects to the current leader of a group. */

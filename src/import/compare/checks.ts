@@ -13,13 +13,17 @@ import { areEqual } from "../../state/json/compare.ts";
 import { wholeOf } from "../../state/json/text.ts";
 import { Budget } from "../../state/keyspace/budget.ts";
 import { fieldExpireAtMax } from "../../state/keyspace/pages/field-value.ts";
+import type { Findings } from "../findings.ts";
 import { nextBlobType, readSourceBlob } from "../rdb/blobs.ts";
 import { type Chunk, chunksOf } from "../rdb/chunks.ts";
 import { type RdbInput, stringOf } from "../rdb/input.ts";
 import { readDocument } from "../rdb/json.ts";
 import type { Entry } from "../rdb/scanner.ts";
+import { isNextSeries } from "../rdb/series.ts";
 import { entriesOf, idText, readStream, type StreamGroup } from "../rdb/stream.ts";
 import { expiryShiftMs, isShifted, keptTime, shiftedTime } from "../times.ts";
+import type { Ask, Check } from "./check.ts";
+import type { SeriesChecks } from "./series.ts";
 
 /** The tolerated clock skew between the target and this machine. */
 const skewMs = 1000;
@@ -27,18 +31,6 @@ const pendingAtOnce = 500;
 /** Up to this RDB version (Redis 6.2), a source sends relative times, which arrive with a delay. */
 const relativeVersionMax = 9;
 export const delayMsMax = 300_000;
-
-export interface Check {
-  /** The aspect of the key that differs if the check fails. */
-  readonly part: string;
-  readonly words: readonly Word[];
-  /** True for state that a master does not always send to its replicas. */
-  readonly isUnreplicated?: boolean;
-  /** Never called with an error reply. */
-  accepts(reply: Value): boolean;
-}
-
-type Ask = (check: Check) => Promise<void> | null;
 
 /** True if the target may have deleted a key or field with this expiry. */
 export const isDue = (at: number): boolean => at > 0 && at <= Date.now() + skewMs;
@@ -243,11 +235,25 @@ function stringCheck(key: Buffer, value: Buffer): Check {
   return { part: "value", words: ["GET", key], accepts };
 }
 
+interface Context {
+  /** The tolerance for the expiries of keys. */
+  readonly driftMs: number;
+  readonly series: SeriesChecks;
+  readonly findings: Findings;
+}
+
 /** Reads the value at the input's position, and emits all checks for its key. */
-export async function askKey(input: RdbInput, entry: Entry, driftMs: number, ask: Ask) {
+export async function askKey(
+  input: RdbInput,
+  entry: Entry,
+  { driftMs, series, findings }: Context,
+  ask: Ask,
+) {
   const { key, type, expireAt } = entry;
   let emptyAt = 0;
   if (type === rdbType.string) await ask(stringCheck(key, await input.read(stringOf)));
+  else if (type === rdbType.module && (await input.read(isNextSeries)))
+    await series.ask(input, entry, findings, ask);
   else if (type === rdbType.module) await askModuleValue(input, entry, ask);
   else if (streamTypes.includes(type)) await askStream(input, entry, ask);
   else emptyAt = await askCollection(input, entry, ask);

@@ -16,7 +16,9 @@ import { checkStop, type ImportRequest } from "../report.ts";
 import { keyPagesOf, ScanSource, scanKeys } from "../scan/source.ts";
 import { owns, type Shard } from "../shards.ts";
 import { keyCounts, Target } from "../target.ts";
-import { askKey, type Check, isDue } from "./checks.ts";
+import type { Check } from "./check.ts";
+import { askKey, isDue } from "./checks.ts";
+import { SeriesChecks } from "./series.ts";
 import { differenceOf, summariesOf } from "./summaries.ts";
 
 const checksAtOnce = 2000;
@@ -24,8 +26,8 @@ const checksAtOnce = 2000;
 const bytesAtOnce = 1 << 20;
 const linesMax = 1000;
 /** Errors that indicate different data in the target. Any other error aborts the comparison. */
-const otherData = /^(WRONGTYPE|Existing key has wrong|NOGROUP|ERR no such key|ERR DB index)/;
-const otherType = /^(WRONGTYPE|Existing key has wrong)/;
+const otherData = /^(NOGROUP|ERR no such key|ERR DB index|ERR TSDB: the key does not exist)/;
+const otherType = /^((ERR )?WRONGTYPE|Existing key has wrong)/;
 
 /** Calls `read` with the data of each source in turn. */
 export type Snapshots = (
@@ -85,6 +87,7 @@ class Comparison {
   /** True if the source is a running server. */
   private readonly isLive: boolean;
   private readonly driftMs: number;
+  private readonly series = new SeriesChecks();
   /** The last key that caused a warning, so that each key causes only one. */
   private warned: Entry | null = null;
   private warnings = 0;
@@ -110,6 +113,7 @@ class Comparison {
       databaseCount: count,
       takes: (key: Buffer) => owns(source, key),
     };
+    const context = { driftMs: this.driftMs, series: this.series, findings };
     let database = 0;
     this.sentAt = 0;
     await new RdbScanner(options, {
@@ -122,7 +126,7 @@ class Comparison {
         database = entry.database;
         this.keys.add(entry);
         const { checks } = this.queues.find(({ group }) => owns(group, entry.key)) as Queue;
-        await askKey(input, entry, this.driftMs, (check) => {
+        await askKey(input, entry, context, (check) => {
           checks.push({ entry, check });
           if (++this.waiting < checksAtOnce && input.position < this.sentAt + bytesAtOnce)
             return null;
@@ -154,7 +158,7 @@ class Comparison {
     for (const [n, { entry, check }] of checks.entries()) {
       const reply = hasDatabase ? replies[n] : selected;
       const isError = reply instanceof ReplyError;
-      if (isError && !otherData.test(reply.message))
+      if (isError && !otherData.test(reply.message) && !otherType.test(reply.message))
         throw sideError("target", `${check.words[0]}: ${replyText(reply)}`);
       if (entry === queue.reported || (!isError && check.accepts(reply))) continue;
       if (isDue(entry.expireAt)) continue;
@@ -265,6 +269,8 @@ export async function compare(
   const target = await Target.open(request);
   const findings = new Findings(request.report, request.skips, true);
   findings.collects = true;
+  findings.storesSeries = target.storesSeries;
+  findings.hasSeveralGroups = target.hasSeveralGroups;
   const queues: Queue[] = [];
   try {
     for (const group of target.groups)

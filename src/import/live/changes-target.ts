@@ -14,16 +14,19 @@ import { ReplyError, type Value } from "../../resp/values.ts";
 import { type RedisClient, replyText, sideError } from "../client.ts";
 import { type ImportRecord, parseRecord, recordKey, recordText } from "../record.ts";
 import type { ImportRequest } from "../report.ts";
+import { destinationsIn } from "../series-info.ts";
 import { owns } from "../shards.ts";
 import { keyCounts, type Route, requireDatabase, type Target, takenOver } from "../target.ts";
 import { type Changes, databasesIn, nameOf } from "./changes.ts";
 import { keysOf } from "./routing.ts";
+import { lacksTime } from "./series-commands.ts";
 import { nextStep } from "./steps.ts";
 import {
   mayDiffer,
   mayFail,
   placeOf,
   type SuspectKeys,
+  suspectKeyOf,
   suspectKeysAfter,
   usesSuspectKey,
 } from "./suspect-keys.ts";
@@ -72,6 +75,13 @@ function isHarmless(words: readonly Word[], { message }: ReplyError, skips: bool
   if (name.startsWith("rename")) return skips && message === "ERR no such key";
   if (name === "function") return message === "ERR Library not found";
   return name === "xidmprecord" && message.startsWith("ERR IID already exists");
+}
+
+function isFailure(words: readonly Word[], reply: Value, skips: boolean): boolean {
+  if (reply instanceof ReplyError) return !isHarmless(words, reply, skips);
+  // The source sends only the samples that it has accepted.
+  const hasSampleReplies = Array.isArray(reply) && nameOf(words) === "ts.madd";
+  return hasSampleReplies && reply.some((one) => one instanceof ReplyError);
 }
 
 export class ChangesTarget {
@@ -150,14 +160,18 @@ export class ChangesTarget {
   /**
    * Repairs a suspect key.
    * @param commands - Idempotent commands that give the key its value at the current position.
+   * @param destinations - The time series to which its rules write. They become suspect instead.
    * @throws the same errors as `apply`.
    */
-  async settle(suspectKey: string, commands: Commands): Promise<void> {
+  async settle(
+    suspectKey: string,
+    commands: Commands,
+    destinations: SuspectKeys = [],
+  ): Promise<void> {
     await this.write(placeOf(suspectKey).database, commands, restoredAtOnce);
-    this.record = {
-      ...this.record,
-      suspectKeys: this.suspectKeys.filter((each) => each !== suspectKey),
-    };
+    const others = this.suspectKeys.filter((each) => each !== suspectKey);
+    const own = destinations.filter((each) => owns(this.route.group, placeOf(each).key));
+    this.record = { ...this.record, suspectKeys: [...new Set([...others, ...own])] };
   }
 
   /**
@@ -285,8 +299,10 @@ export class ChangesTarget {
     areLost = false,
   ): Promise<ReplyError | null> {
     assert(given.owner === this.record.owner, "a commit changes the owner of the import");
+    const misfed = given.stream === "" ? [] : await this.misfedDestinations(database, commands);
+    const before = [...this.suspectKeys, ...misfed];
     const after = (isWrong: (words: readonly Word[], at: number) => boolean): SuspectKeys =>
-      suspectKeysAfter(this.suspectKeys, commands, database, isWrong);
+      suspectKeysAfter(before, commands, database, isWrong);
     // Only a running source can supply the result of a command.
     const isWrong = (words: readonly Word[]) =>
       areLost || (given.stream !== "" && mayDiffer(words));
@@ -303,8 +319,7 @@ export class ChangesTarget {
     const sent = [this.selecting(database), ...(areLost ? [] : commands)];
     const outcome = await this.transact(sent, next);
     if (outcome instanceof ReplyError) return outcome;
-    const hasFailed = (at: number): boolean =>
-      outcome[at] instanceof ReplyError && !isHarmless(sent[at], outcome[at], this.route.skips);
+    const hasFailed = (at: number): boolean => isFailure(sent[at], outcome[at], this.route.skips);
     const failed = [...sent.keys()].filter(hasFailed);
     const suspectKeys =
       failed.length === 0
@@ -318,6 +333,24 @@ export class ChangesTarget {
       await this.abandon(sideError("target", "too many keys differ"));
     if (failed.length > 0) await this.save();
     return null;
+  }
+
+  /**
+   * The time series to which increments without a time will write through rules. The repair of the
+   * incremented series also finds them, but that series may have been deleted by then.
+   */
+  private async misfedDestinations(database: number, commands: Commands): Promise<SuspectKeys> {
+    if (!commands.some(lacksTime)) return [];
+    const increments = commands.filter((words) => isSelect(words) || lacksTime(words));
+    const places = suspectKeysAfter([], increments, database, lacksTime).map(placeOf);
+    const asking = places.flatMap((place) => [
+      this.selecting(place.database),
+      ["TS.INFO", Buffer.from(place.key)],
+    ]);
+    const replies = await this.target.exchange([...asking, this.selecting(0)]);
+    return places.flatMap((place, n) =>
+      destinationsIn(replies[2 * n + 1]).map((key) => suspectKeyOf(place.database, key)),
+    );
   }
 
   /** The two sides now differ, so no process may resume the import. */

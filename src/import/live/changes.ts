@@ -9,15 +9,17 @@ import type { Word } from "../../resp/requests.ts";
 import { findListed } from "../../state/acl/catalog.ts";
 import { commandNamed } from "../../state/commands/table.ts";
 import { blobTypes } from "../../state/commands/value-types/table.ts";
-import type { Findings } from "../findings.ts";
+import { type Findings, keyText } from "../findings.ts";
 import { isForeignPayload } from "../rdb/foreign.ts";
 import { corrupted } from "../rdb/input.ts";
 import { readablePayload, withKnownVersion } from "../rdb/newer.ts";
 import { missingDatabase } from "../rdb/scanner.ts";
+import { isSeriesPayload, levelTooLow, splitRestore } from "../rdb/series.ts";
 import { owns } from "../shards.ts";
 import type { Route } from "../target.ts";
 import { CommandReader } from "./command-reader.ts";
 import { checkOwnSlots, keysOf, routed } from "./routing.ts";
+import { lacksTime, mayCreateSeries, requireSeries } from "./series-commands.ts";
 import { withShiftedExpiry } from "./shifted-expiry.ts";
 import { forClients } from "./stream-commands.ts";
 
@@ -135,11 +137,27 @@ export class ChangeReader {
       if (words.length < Math.abs(commandNamed(name)?.arity ?? 0))
         throw corrupted(`${shown(name)} lacks arguments`);
       checkOwnSlots(this.route, name, words);
-      if (!this.isSupported(name, words)) return;
-      const own = routed(this.route, name, words);
-      if (own === null) this.omit(`${shown(name)} with keys in different hash slots`, words[1]);
-      for (const each of own ?? []) this.commands.push(...this.translated(each, nowMs));
+      if (name.startsWith("restore") && words.length > 3 && isSeriesPayload(words[3]))
+        this.restoreSeries(words, nowMs);
+      else if (this.isSupported(name, words)) this.take(name, words, nowMs);
     }
+  }
+
+  private take(name: string, words: readonly Buffer[], nowMs: number): void {
+    const own = routed(this.route, name, words);
+    if (own === null) this.omit(`${shown(name)} with keys in different hash slots`, words[1]);
+    for (const each of own ?? []) this.commands.push(...this.translated(each, nowMs));
+  }
+
+  private restoreSeries(words: readonly Buffer[], nowMs: number): void {
+    const [, key] = words;
+    if (!owns(this.route.group, key)) return;
+    const commands = splitRestore(words, this.database, this.findings);
+    if (typeof commands === "string") {
+      this.omit(commands, key);
+      if (this.database < this.route.databaseCount) this.commands.push(["UNLINK", key]);
+    } else if (commands.every((each) => this.isSupported("restore", each)))
+      for (const each of commands) this.take(nameOf(each), each, nowMs);
   }
 
   private omit(kind: string, key: Buffer | undefined): void {
@@ -160,9 +178,10 @@ export class ChangeReader {
       return false;
     }
     if (name === "flushdb" && !isHere) return false;
-    const lookalike = this.lookalikeOf(name, words);
-    if (lookalike !== undefined) {
-      this.omit(lookalike, key);
+    const lacksSeries = !this.findings.storesSeries && name.startsWith("ts.");
+    const refused = lacksSeries ? levelTooLow : this.lookalikeOf(name, words);
+    if (refused !== undefined) {
+      this.omit(refused, key);
       return false;
     }
     const excess = this.findings.excessOf(words);
@@ -198,6 +217,7 @@ export class ChangeReader {
     const name = nameOf(words);
     const { findings, database, route } = this;
     if (name === "xadd" || name === "xtrim") return forClients(words);
+    if (mayCreateSeries(name)) return this.seriesWrite(words);
     // Valkey accepts any word in place of FIELDS.
     if (name === "hgetdel") return [["HDEL", words[1], ...words.slice(4)]];
     if (name === "hpersist") return [["HPERSIST", words[1], "FIELDS", ...words.slice(3)]];
@@ -212,6 +232,18 @@ export class ChangeReader {
     return [
       withShiftedExpiry(words, { nowMs, shortened: () => findings.shortened({ key, database }) }),
     ];
+  }
+
+  private seriesWrite(words: readonly Buffer[]): (readonly Word[])[] {
+    const { findings, database } = this;
+    const [, key] = words;
+    // A running source is asked for the result instead.
+    if (lacksTime(words) && !findings.isSourceRunning)
+      findings.alters(
+        `retimed: ${keyText({ key, database })}: the file lacks the time of an increment, ` +
+          "which therefore has that of the import",
+      );
+    return findings.rereadsNewSeries ? [requireSeries(key), words] : [words];
   }
 }
 

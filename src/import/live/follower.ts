@@ -15,7 +15,12 @@ import { locate, type Shard, withClient } from "../shards.ts";
 import { ChangeReader, type Changes } from "./changes.ts";
 import type { ChangesTarget } from "./changes-target.ts";
 import { ReplicationSource, type StreamPosition, streamPositionIn } from "./source.ts";
-import { commandsFor, readSourceValues, type SourceValue } from "./source-values.ts";
+import {
+  commandsFor,
+  destinationsOf,
+  readSourceValues,
+  type SourceValue,
+} from "./source-values.ts";
 import type { SuspectKeys } from "./suspect-keys.ts";
 
 const pollMs = 500;
@@ -158,8 +163,9 @@ export class SourceFollower {
     const { stream, position } = target.record;
     while (this.sourceValues[0]?.position <= position) {
       const original = this.sourceValues.shift() as SourceValue;
-      if (original.stream === stream && original.position === position)
-        await target.settle(original.suspectKey, await commandsFor(original, findings));
+      if (original.stream !== stream || original.position !== position) continue;
+      const commands = await commandsFor(original, findings);
+      await target.settle(original.suspectKey, commands, destinationsOf(original));
     }
   }
 

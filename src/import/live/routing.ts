@@ -47,7 +47,7 @@ export function keysOf(words: readonly Word[]): { key: Buffer; isChanged: boolea
 /** One command per key, or null if the keys depend on each other. */
 function singly(name: string, words: Command): Command[] | null {
   if (name === "del" || name === "unlink") return words.slice(1).map((key) => [words[0], key]);
-  if (name === "json.mset")
+  if (name === "json.mset" || name === "ts.madd")
     return words.flatMap((_, n) => (n % 3 === 1 ? [[words[0], ...words.slice(n, n + 3)]] : []));
   if (!/^mset(nx|ex)?$/.test(name)) return null;
   const first = name === "msetex" ? 2 : 1;

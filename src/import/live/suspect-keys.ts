@@ -8,13 +8,14 @@ import type { Word } from "../../resp/requests.ts";
 import type { KeyPlace } from "../findings.ts";
 import { databasesIn, nameOf } from "./changes.ts";
 import { keysOf } from "./routing.ts";
+import { lacksTime } from "./series-commands.ts";
 
 type Words = readonly Word[];
 
 /** Each consists of a database number, a space, and a key with one character per byte. */
 export type SuspectKeys = readonly string[];
 
-const suspectKeyOf = (database: number, key: Word): string =>
+export const suspectKeyOf = (database: number, key: Word): string =>
   `${database} ${Buffer.from(key).toString("latin1")}`;
 
 export function placeOf(suspectKey: string): KeyPlace {
@@ -47,7 +48,7 @@ export function mayDiffer(words: Words): boolean {
   if (name === "json.del" || name === "json.forget") return !/^[$.]$/.test(String(words[2] ?? "$"));
   // The last digits of a power depend on the platform.
   if (name === "json.numpowby") return true;
-  return name.startsWith("georadius") || name === "geosearchstore";
+  return lacksTime(words) || name.startsWith("georadius") || name === "geosearchstore";
 }
 
 function swap(suspectKeys: Set<string>, [one, other]: number[]): void {

@@ -40,7 +40,6 @@ const typeWords: ReadonlyMap<string, string> = new Map([
   ["CMSk-TYPE", "a count-min sketch"],
   ["TopK-TYPE", "a top-k list"],
   ["TDIS-TYPE", "a t-digest"],
-  ["TSDB-TYPE", "a time series"],
   ["graphdata", "a graph"],
   ["graphmeta", "a part of a graph"],
   ["trietype0", "a dictionary of search suggestions"],

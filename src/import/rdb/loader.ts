@@ -21,6 +21,7 @@ import { typeInWords } from "./foreign.ts";
 import { RdbInput, stringOf } from "./input.ts";
 import { readDocument } from "./json.ts";
 import { type Entry, RdbScanner, type ScanOptions } from "./scanner.ts";
+import { appendCommand, firstPayloadOf, isNextSeries, readSourceSeries } from "./series.ts";
 import { splitStream } from "./split-stream.ts";
 
 const wholeBytes = 256 * 1024;
@@ -136,6 +137,7 @@ export class RdbLoader {
   private async sendModuleValue(entry: Entry, until: string | null): Promise<void> {
     const { input, findings, send } = this.options;
     const { key } = entry;
+    if (await input.read(isNextSeries)) return this.sendSeries(entry, until);
     const type = await nextBlobType(input);
     if (type === undefined) return this.sendDocument(entry, until);
     const blob = await readSourceBlob(input, type);
@@ -145,6 +147,24 @@ export class RdbLoader {
     for (const piece of blob.pieces)
       if (!isEmptyPiece(piece)) await send(type.commands.load, key, iteratorOf(piece), piece.bytes);
     if (until !== null) await send("PEXPIREAT", key, until);
+  }
+
+  private async sendSeries(entry: Entry, until: string | null): Promise<void> {
+    const { input, findings, send } = this.options;
+    const { key } = entry;
+    let isBegun = false;
+    const found = await readSourceSeries(input, entry, findings, (head, samples) => {
+      if (isBegun) return send(appendCommand, key, samples);
+      isBegun = true;
+      // An expiry in the past would delete the key before its other pieces arrive.
+      return this.restore(entry, firstPayloadOf(key, head, samples), samples.length, null);
+    });
+    if (typeof found !== "string") {
+      if (until !== null) await send("PEXPIREAT", key, until);
+      return;
+    }
+    if (isBegun) await send("UNLINK", key);
+    findings.unsupported(found, entry);
   }
 
   private async sendDocument(entry: Entry, until: string | null): Promise<void> {

@@ -23,7 +23,8 @@ export const version = timedHashVersion.valkey;
 /** SCAN repeats elements only while a table shrinks. Repeating one of a huge value is harmless. */
 const rememberedMax = 1_000_000;
 
-const otherValue = /^(WRONGTYPE|Existing key has wrong|NOGROUP|ERR no such key|ERR not found)/;
+const otherValue =
+  /^(Existing key has wrong|NOGROUP|(ERR )?WRONGTYPE|ERR (no such key|not found|TSDB: the key))/;
 
 /** The loader decodes the data at once, so compressing it would only cost time. */
 const plainString = (value: Buffer): Buffer[] => [encodeLength(value.length), value];

@@ -4,7 +4,6 @@
  * key of each type, and expects an event for each.
  * @module
  */
-import type { Word } from "../../resp/requests.ts";
 import { recordKey } from "../record.ts";
 import { owns, type Shard } from "../shards.ts";
 
@@ -31,10 +30,11 @@ const writes = [
   ["zadd", "1", "1"],
   ["xadd", "*", "1", "1"],
   ["json.set", "$", "1"],
+  ["ts.create"],
 ];
 
 /** The first two commands exist on every server. They leave no key behind. */
-export const canaryCommands = (key: string): Word[][] =>
+export const canaryCommands = (key: string): string[][] =>
   writes.flatMap(([name, ...rest]) => [
     [name, key, ...rest],
     ["del", key],

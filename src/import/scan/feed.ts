@@ -74,7 +74,7 @@ export class ChangeFeed {
     // category includes the commands of modules.
     const isDenied = (n: number) =>
       replies[n] instanceof ReplyError && replies[n].code === "NOPERM";
-    if (commands.some(([name], n) => name !== "json.set" && isDenied(n))) return false;
+    if (commands.some(([name], n) => !name.includes(".") && isDenied(n))) return false;
     const accepted = commands.filter((_, n) => !(replies[n] instanceof ReplyError));
     for (let waitedMs = 0; waitedMs < canaryMsMax; waitedMs += canaryPollMs) {
       await this.catchUp();

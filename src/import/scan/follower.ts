@@ -183,8 +183,18 @@ export class ScanFollower {
     // A change during the copy reports its key again.
     for (const name of names) feed.dirty.delete(name);
     for (const database of await source.databases()) this.databases.add(database);
-    for (const database of this.databases) await this.copy(database, names.map(keyNamed));
+    for (const database of this.databases) await this.copyWithPartners(database, names);
     await this.confirm();
+  }
+
+  /** Also copies the time series that changes to these keys affect. See rule-links.ts. */
+  private async copyWithPartners(database: number, names: readonly string[]): Promise<void> {
+    const { ruleLinks } = this.values;
+    const former = ruleLinks.partnersOf(database, names);
+    await this.copy(database, names.map(keyNamed));
+    const partners = new Set([...former, ...ruleLinks.partnersOf(database, names)]);
+    for (const name of names) partners.delete(name);
+    await this.copy(database, [...partners].map(keyNamed));
   }
 
   /** Makes the target's keys equal to the source's, provided that nobody writes meanwhile. */
@@ -205,7 +215,8 @@ export class ScanFollower {
     await feed?.catchUp();
     const changed = [...(feed?.dirty ?? [])];
     const suspects = (await source.databases()).map((database) => {
-      const names = [...changed, ...(this.streams.get(database)?.keys() ?? [])];
+      const partners = this.values.ruleLinks.partnersOf(database, changed);
+      const names = [...changed, ...partners, ...(this.streams.get(database)?.keys() ?? [])];
       return { database, keys: names.map(keyNamed) };
     });
     yield await this.values.libraries();

@@ -112,7 +112,6 @@ function moduleDump(name: string): Buffer {
 
 test.for([
   ["TDIS-TYPE", "a t-digest"],
-  ["TSDB-TYPE", "a time series"],
   ["MBbloomCF", "a cuckoo filter"],
   ["bloomfltr", "a Bloom filter of Valkey, whose hash function differs from Redis's"],
   ["other-one", "a value of the module type other-one"],

@@ -9,14 +9,20 @@
 import { assert } from "../../base/assert.ts";
 import { ReplyError, type Value } from "../../resp/values.ts";
 import { isPayload, versionIn } from "../../state/commands/rdb/payload.ts";
-import { type Findings, keyText } from "../findings.ts";
+import { InvalidSeries } from "../../state/commands/timeseries/rule.ts";
+import { seriesType } from "../../state/commands/timeseries/type.ts";
+import { type Findings, type KeyPlace, keyText } from "../findings.ts";
 import type { Typed } from "../rdb/chunks.ts";
 import { equivalentType, isSkippable, typeInWords, typeNameInWords } from "../rdb/foreign.ts";
 import { corrupted, type RdbInput } from "../rdb/input.ts";
 import { newerType, withKnownVersion } from "../rdb/newer.ts";
 import { inputOf, keyRecord, libraryRecord, type RdbValue, valueIn } from "../rdb/records.ts";
+import { isSeriesPayload } from "../rdb/series.ts";
+import { withLinks } from "../series-info.ts";
 import type { Shard } from "../shards.ts";
-import { KeyChanged, version as typedVersion, Unstorable, valueReaders } from "./by-type.ts";
+import { ask, KeyChanged, version as typedVersion, Unstorable, valueReaders } from "./by-type.ts";
+import { RuleLinks } from "./rule-links.ts";
+import { readSeries } from "./series-by-type.ts";
 import { isUnavailable, keyPagesOf, ScanSource } from "./source.ts";
 import { readStream } from "./stream-by-type.ts";
 
@@ -26,7 +32,7 @@ export const expiryDriftMs = 2000;
 const batchBytesMax = 4 << 20;
 /** DUMP blocks the source for some 10 ms per megabyte. */
 const dumpedBytesMax = 8 << 20;
-/** A stream is dumped much faster, and only DUMP shows all of its state. */
+/** A stream or a time series is dumped much faster, and only DUMP shows all of its state. */
 const dumpedStreamBytesMax = 256 << 20;
 /** The assumed size of an element, if the source hides MEMORY USAGE. */
 const elementBytes = 100;
@@ -63,6 +69,7 @@ export interface Batch {
 }
 
 export class ValueSource {
+  readonly ruleLinks = new RuleLinks();
   private readonly source: ScanSource;
   private readonly findings: Findings;
 
@@ -139,7 +146,8 @@ export class ValueSource {
   private async isDumped({ key, bytes }: SizedKey): Promise<boolean> {
     if (bytes <= dumpedBytesMax) return true;
     const type = String(await this.source.client.call("TYPE", key));
-    return type === "stream" ? bytes <= dumpedStreamBytesMax : !(type in valueReaders);
+    if (type === "stream" || type === seriesType.name) return bytes <= dumpedStreamBytesMax;
+    return !(type in valueReaders);
   }
 
   /** @returns null if the key is absent or skipped. */
@@ -151,8 +159,34 @@ export class ValueSource {
     // A service whose DUMP has a format of its own reveals no more than one that hides DUMP.
     if (!isPayload(payload)) return this.readByType(database, key);
     const encoding = { type: dumped[0], version: versionIn(dumped) };
-    if (newerType(encoding) === null && isSkippable(encoding)) return valueIn(payload);
-    return this.readByType(database, key, encoding);
+    if (newerType(encoding) !== null || !isSkippable(encoding))
+      return this.readByType(database, key, encoding);
+    if (!isSeriesPayload(payload)) return valueIn(payload);
+    const place = { key, database };
+    return this.unlessSkipped(place, async () =>
+      withLinks(valueIn(payload), await this.seriesInfo(database, key), place, this.findings),
+    );
+  }
+
+  private async seriesInfo(database: number, key: Buffer): Promise<Value> {
+    const info = await ask(this.source, "TS.INFO", key);
+    this.ruleLinks.note(database, key, info);
+    return info;
+  }
+
+  /** @returns null if the key has changed meanwhile, or the target cannot store it. */
+  private async unlessSkipped(
+    place: KeyPlace,
+    read: () => Promise<RdbValue>,
+  ): Promise<RdbValue | null> {
+    try {
+      return await read();
+    } catch (error) {
+      if (error instanceof Unstorable || error instanceof InvalidSeries)
+        this.findings.unsupported(error.message, place);
+      else if (!(error instanceof KeyChanged)) throw error;
+      return null;
+    }
   }
 
   /** @param unread - The encoding in the key's DUMP payload, if the scanner cannot read it. */
@@ -166,17 +200,15 @@ export class ValueSource {
     const type = String(await source.client.call("TYPE", key));
     const lose = () => findings.alters(`left out: ${keyText(place)}: the ids of XADD with IDMP`);
     if (type === "none") return null;
-    try {
+    return this.unlessSkipped(place, async () => {
       if (unread !== undefined && equivalentType(unread) !== type)
         throw new Unstorable(encodingInWords(type, unread));
-      if (type === "stream") return await readStream(source, key, lose);
-      if (Object.hasOwn(valueReaders, type)) return await valueReaders[type](source, key);
+      if (type === "stream") return readStream(source, key, lose);
+      if (type === seriesType.name)
+        return readSeries(source, place, await this.seriesInfo(database, key), findings);
+      if (Object.hasOwn(valueReaders, type)) return valueReaders[type](source, key);
       throw new Unstorable(typeNameInWords(type));
-    } catch (error) {
-      if (error instanceof Unstorable) findings.unsupported(error.message, place);
-      else if (!(error instanceof KeyChanged)) throw error;
-      return null;
-    }
+    });
   }
 
   /** Milliseconds since 1970; -1 for a key without an expiry, and -2 for an absent key. */

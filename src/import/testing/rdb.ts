@@ -38,8 +38,17 @@ export class Database {
   readonly listed: string[] = [];
   skips = false;
   valueBytesMax = Infinity;
+  storesSeries = true;
+  hasSeveralGroups = false;
 
   call(...words: Word[]): Value {
+    const value = this.reply(words);
+    if (value instanceof ReplyError) throw new Error(`${words[0]}: ${value.message}`);
+    return value;
+  }
+
+  /** Like `call`, but an error is returned. */
+  reply(words: readonly Word[]): Value {
     const [name, ...args] = words.map((word) => Buffer.from(word as string, "latin1")) as [
       Buffer,
       ...Buffer[],
@@ -50,13 +59,11 @@ export class Database {
       return "OK";
     }
     const spec = commandNamed(String(name).toLowerCase());
-    if (spec === undefined) throw new Error(`no command ${name}`);
+    if (spec === undefined) return new ReplyError("ERR unknown command");
     const reply = new ValueReply(false);
     const context = { keyspace: this.keyspace, db: this.keyspace.database(this.selected) };
     runCommand(spec, context, Args.from(args), reply);
-    const value = reply.take();
-    if (value instanceof ReplyError) throw new Error(`${name}: ${value.message}`);
-    return value;
+    return reply.take();
   }
 
   /** The rows of a key in an RDB file. */
@@ -79,6 +86,8 @@ export class Database {
       this.skips,
     );
     findings.valueBytesMax = this.valueBytesMax;
+    findings.storesSeries = this.storesSeries;
+    findings.hasSeveralGroups = this.hasSeveralGroups;
     const loader = new RdbLoader({
       input: new RdbInput(part),
       send: (...words) => {

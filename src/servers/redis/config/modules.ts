@@ -7,39 +7,16 @@
  * @module
  */
 import { defaultOptions } from "../../../state/commands/bloom/adding.ts";
-import { defaultChunkBytes } from "../../../state/commands/timeseries/head.ts";
+import {
+  hasFixedValue,
+  type Parameter,
+  parametersOf,
+  seriesParameters,
+} from "../../../state/commands/value-types/parameters.ts";
 
 /** The file names of Redis's and Valkey's modules, with an optional platform and version. */
 const builtIn =
   /(^|\/)(lib)?(redis?|valkey[-_]?|re)?(bloom|json|search|timeseries)([.-][^/]*)?\.(so|dylib)$/i;
-
-interface Parameter {
-  readonly name: string;
-  /** Its name as an argument of `loadmodule`. */
-  readonly argument: string;
-  /** The only value that is accepted. Null if the parameter makes no difference to any reply. */
-  readonly value: number | string | null;
-  /** Why no other value is accepted, and what to do instead. */
-  readonly advice: string;
-}
-
-const parametersOf = (advice: string, rows: readonly [string, string, Parameter["value"]][]) =>
-  rows.map(([name, argument, value]): Parameter => ({ name, argument, value, advice }));
-
-/** The parameters that determine what a write does to a time series. */
-export const seriesParameters = [
-  ...parametersOf("all nodes must create the same series. Give other values to TS.CREATE", [
-    ["ts-retention-policy", "retention_policy", 0],
-    ["ts-duplicate-policy", "duplicate_policy", "block"],
-    ["ts-ignore-max-time-diff", "ignore_max_time_diff", 0],
-    ["ts-ignore-max-val-diff", "ignore_max_val_diff", 0],
-    ["ts-chunk-size-bytes", "chunk_size_bytes", defaultChunkBytes],
-    ["ts-encoding", "encoding", "compressed"],
-  ]),
-  ...parametersOf("a new series never gets rules by itself. Use TS.CREATERULE", [
-    ["ts-compaction-policy", "compaction_policy", ""],
-  ]),
-];
 
 const parameters = [
   ...parametersOf(
@@ -53,12 +30,6 @@ const parameters = [
   ...seriesParameters,
   ...parametersOf("", [["ts-num-threads", "num_threads", null]]),
 ];
-
-/** True if the text stands for the value that the node uses. */
-export function hasFixedValue({ value }: Parameter, text: string): boolean {
-  if (typeof value === "number") return text !== "" && Number(text) === value;
-  return value === null || text.toLowerCase() === value;
-}
 
 function valueProblem(parameter: Parameter, words: readonly string[]): string | null {
   if (words.length === 1 && hasFixedValue(parameter, words[0])) return null;
