@@ -15,11 +15,12 @@ import { internalKeyspace } from "../state/keyspace/internal-database.ts";
 import { collectionBytes, collectionOffset } from "../state/keyspace/pages/root.ts";
 import { type EntryTable, flag } from "../state/keyspace/resident/entries.ts";
 import type { ChangeObserver } from "../state/keyspace/resident/ports.ts";
-import { hasPages, typeList, typeString } from "../state/keyspace/resident/resident.ts";
+import { hasPages, typeBlob, typeList, typeString } from "../state/keyspace/resident/resident.ts";
 import type { SlotTable } from "../state/keyspace/slots/state.ts";
 import { contentBytesOf } from "../state/keyspace/types/copy.ts";
 import type { CommandWriter } from "./command-writer.ts";
 import { ElementEdits } from "./element-edits.ts";
+import { isDestination } from "./series-commands.ts";
 import { type StoredKey, writeEdits, writeValue } from "./value-commands.ts";
 
 /** The memory for the edits of one log entry. Beyond it, whole values are sent. */
@@ -137,7 +138,7 @@ export class ChangeCollector implements ChangeObserver {
     if (this.isRemapped) this.writeDatabases();
     if (this.hasNewLibraries) this.writeLibraries();
     if (this.collections.size > 0) this.writeRenames();
-    for (const [id, keyspace] of this.keys) if (this.select(keyspace)) this.writeKey(id);
+    this.writeKeys();
     for (const { keyspace, key } of this.discarded) {
       if (!this.select(keyspace)) continue;
       this.databases.beginCommand(false);
@@ -246,6 +247,23 @@ export class ChangeCollector implements ChangeObserver {
         to = from;
       }
     }
+  }
+
+  /** The destinations of rules come last. See series-commands.ts. */
+  private writeKeys(): void {
+    const last: [id: number, keyspace: number][] = [];
+    for (const [id, keyspace] of this.keys) {
+      if (!this.select(keyspace)) continue;
+      if (this.isDestination(id)) last.push([id, keyspace]);
+      else this.writeKey(id);
+    }
+    for (const [id, keyspace] of last) if (this.select(keyspace)) this.writeKey(id);
+  }
+
+  private isDestination(id: number): boolean {
+    if ((this.entries.flags(id) & flag.type) !== typeBlob || !this.isAlive(id)) return false;
+    const { db, key } = this.storedKey(id);
+    return isDestination(db, key);
   }
 
   private writeKey(id: number): void {

@@ -8,6 +8,7 @@ import { assert } from "../base/assert.ts";
 import { formatDouble } from "../resp/numbers.ts";
 import { payloadOf } from "../state/commands/rdb/dumping.ts";
 import { olderPayload } from "../state/commands/rdb/older.ts";
+import { seriesAt } from "../state/commands/timeseries/links.ts";
 import { rowOf } from "../state/commands/value-types/table.ts";
 import type { Database, ValueType } from "../state/keyspace/api.ts";
 import type { StringView } from "../state/keyspace/collections.ts";
@@ -18,6 +19,7 @@ import { openStream } from "../state/keyspace/streams/stream.ts";
 import { writeBlob, writeBlobEdits } from "./blob-commands.ts";
 import type { CommandWriter } from "./command-writer.ts";
 import { writeListEdits } from "./list-commands.ts";
+import { writeSeriesEdits } from "./series-commands.ts";
 import { writeStreamEdits } from "./stream-commands.ts";
 
 /** An existing key. */
@@ -94,9 +96,9 @@ export function writeValue(out: CommandWriter, stored: StoredKey): void {
   const { db, key, type, expireAt, pagedBytes } = stored;
   out.requireRoom(pagedBytes);
   requireModule(out, stored);
-  // No command can recreate the pending entries of a stream whose entries have been deleted, and
-  // JSON.SET refuses the deepest documents.
-  const isIndivisible = type === "stream" || type === "json";
+  // No command can recreate the pending entries of a stream whose entries have been deleted, or the
+  // open bucket of a rule, and JSON.SET refuses the deepest documents.
+  const isIndivisible = type === "stream" || type === "json" || seriesAt(db, key) !== null;
   // A string or a blob without pages may still be long, because its gaps are not stored.
   const isSmall = pagedBytes === 0 && type !== "string" && type !== "blob";
   if (isIndivisible || (isSmall && !isTimedHash(stored))) {
@@ -136,6 +138,8 @@ export function writeEdits(out: CommandWriter, stored: StoredKey, edits: Iterabl
   const { db, key, type } = stored;
   if (type === "list") return writeListEdits(out, key, db.list(key), edits);
   if (type === "stream") return writeStreamEdits(out, key, openStream(db.stream(key))!, edits);
+  const series = seriesAt(db, key);
+  if (series !== null) return writeSeriesEdits(out, series, edits);
   if (type === "blob") writeBlobEdits(out, key, db.blob(key), edits);
   else
     for (const edit of edits) {

@@ -37,6 +37,20 @@ const defaultRequest: RedisSyncRequest = {
 export const replicasOf = ({ node }: TestNode): RedisReplicasStatus =>
   node.status().redisReplicas as RedisReplicasStatus;
 
+/** The data commands in a part of a replication stream. */
+export function* commandsIn(text: string): Generator<string[]> {
+  const header = /[*$](\d+)\r\n/y;
+  const count = (): number => Number(header.exec(text)?.[1]);
+  while (header.lastIndex < text.length) {
+    const words = Array.from({ length: count() }, () => {
+      const length = count();
+      header.lastIndex += length + 2;
+      return text.slice(header.lastIndex - length - 2, header.lastIndex - 2);
+    });
+    if (!/^(MULTI|EXEC|PING|REPLCONF)$/.test(words[0])) yield words;
+  }
+}
+
 export class TestFollower implements RedisReplicaSink {
   receivedBytes = 0;
   /** Everything that the node has sent, one character per byte. */

@@ -11,7 +11,7 @@ import type { Policy } from "./head.ts";
 import { preloadLinked } from "./links.ts";
 import { addsLabels, doubleAt, newHead } from "./options.ts";
 import { Series } from "./series.ts";
-import { integerAt, minus, seriesError, type Time } from "./time.ts";
+import { integerAt, seriesError, type Time } from "./time.ts";
 
 const duplicate =
   "Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode, or " +
@@ -75,11 +75,7 @@ export function addSample(
   const { head } = series;
   const { newest } = head;
   const policy = override ?? head.policy ?? "block";
-  if (newest !== null && time >= newest.time && policy === "last" && head.policy === "last") {
-    const isSoon = minus(time, newest.time) <= head.ignoredTime;
-    const isSimilar = Math.abs(value - newest.value) <= head.ignoredValue;
-    if (isSoon && isSimilar && head.source === null) return newest.time;
-  }
+  if (newest !== null && policy === "last" && head.ignores(time, value)) return newest.time;
   if (newest === null || time > newest.time) appendSample(series, time, value);
   else {
     if (time < series.cutoff) throw seriesError("Timestamp is older than retention");

@@ -15,7 +15,7 @@
  */
 import { type ItemReader, type ItemWriter, Rule } from "./rule.ts";
 import { putValue, type Sample, sampleAt, timeIn, viewOf } from "./samples.ts";
-import { putTime, type Time } from "./time.ts";
+import { minus, putTime, type Time } from "./time.ts";
 
 /** The position of each, plus one, is its number in the stored format and in RDB data. */
 export const policies = ["block", "last", "first", "min", "max", "sum"] as const;
@@ -174,6 +174,14 @@ export class Head {
 
   get newest(): Sample | null {
     return this.newestRow.length === 0 ? null : sampleAt(this.newestRow, -1);
+  }
+
+  /** True if IGNORE drops this sample, unless its command has another policy than "last". */
+  ignores(time: Time, value: number): boolean {
+    const newest = this.policy === "last" && this.source === null ? this.newest : null;
+    if (newest === null || time < newest.time) return false;
+    const isSoon = minus(time, newest.time) <= this.ignoredTime;
+    return isSoon && Math.abs(value - newest.value) <= this.ignoredValue;
   }
 
   get hasLabels(): boolean {

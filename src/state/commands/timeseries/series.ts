@@ -19,6 +19,7 @@ import { descriptionBytesMax, Head } from "./head.ts";
 import {
   countOf,
   offsetOf,
+  putValue,
   type Sample,
   type SampleVisitor,
   sampleAt,
@@ -68,6 +69,13 @@ export interface Cost {
 
 const keyBytes = Buffer.alloc(8);
 const keyView = viewOf(keyBytes);
+
+/** For Redis replicas: the sample of a TS.ADD, or the two times of a TS.DEL. */
+const repeatedBytes = Buffer.alloc(sampleBytes);
+const repeatedView = viewOf(repeatedBytes);
+
+const isSameSample = (sample: Sample, time: Time, value: number): boolean =>
+  sample.time === time && Object.is(sample.value, value);
 
 /** @returns a buffer that is valid until the next call. */
 function keyOf(time: Time): Buffer {
@@ -126,6 +134,7 @@ export class Series {
 
   save(): void {
     this.blob.setHead(seriesType.kind, this.head.encode(), 0);
+    this.blob.endRepeatable();
   }
 
   /** Must be called after a series has got labels or links, or has arrived under this name. */
@@ -247,6 +256,7 @@ export class Series {
   /** Inserts a sample, or replaces the one with the same time. */
   put(time: Time, value: number): void {
     const { head } = this;
+    this.declarePut(time, value);
     if (!this.isInHead(time)) {
       this.putInTree(time, value);
       return;
@@ -258,6 +268,15 @@ export class Series {
     head.newestRow = row.subarray(rowBytesMax);
     this.setRow(row.subarray(0, rowBytesMax));
     this.trim();
+  }
+
+  /** Lets a Redis replica repeat `put`, unless IGNORE would drop the sample there. */
+  private declarePut(time: Time, value: number): void {
+    const { head, blob } = this;
+    if (head.ignores(time, value) && !isSameSample(head.newest as Sample, time, value)) return;
+    putTime(repeatedView, 0, time);
+    putValue(repeatedView, valueOffset, value);
+    blob.beginRepeatable("TS.ADD", repeatedBytes, 0, sampleBytes);
   }
 
   private putInTree(time: Time, value: number): void {
@@ -334,6 +353,9 @@ export class Series {
   /** Deletes the stored samples in [from, to]. @returns their number. */
   delete(from: Time, to: Time): number {
     if (this.first(from, to) === null) return 0;
+    putTime(repeatedView, 0, later(from, 0));
+    putTime(repeatedView, valueOffset, earlier(to, timeMax));
+    this.blob.beginRepeatable("TS.DEL", repeatedBytes, 0, sampleBytes);
     const { head } = this;
     const { count } = head;
     const before = (row: Buffer): Buffer => row.subarray(0, offsetOf(row, from));
