@@ -7,6 +7,7 @@
 import type { Database } from "../../keyspace/api.ts";
 import type { KeyPreload } from "../command.ts";
 import { descriptionBytesMax, Head, hasLinksIn } from "./head.ts";
+import { textOf } from "./labels.ts";
 import type { Rule } from "./rule.ts";
 import type { Sample } from "./samples.ts";
 import { type Cost, Series, seriesBlobAt, tooMuchDescription } from "./series.ts";
@@ -91,7 +92,16 @@ export function renameLinked(db: Database, from: Buffer, to: Buffer): boolean {
     if (head.source?.equals(from)) head.source = to;
     for (const rule of head.rules) if (rule.destination.equals(from)) rule.destination = to;
   }
-  saveAll(db, partners, () => db.rename(from, to));
+  // Under the new name, a link that no longer counts could agree with the other key again.
+  const names = new Set(partners.map(({ key }) => textOf(key)));
+  const { head } = series;
+  const linkCount = head.links.length;
+  if (head.source !== null && !names.has(textOf(head.source))) head.source = null;
+  head.rules = head.rules.filter(({ destination }) => names.has(textOf(destination)));
+  saveAll(db, partners, () => {
+    if (head.links.length < linkCount) series.save();
+    db.rename(from, to);
+  });
   announce(db, to);
   return true;
 }
