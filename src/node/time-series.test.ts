@@ -6,6 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { thisBuild } from "../base/feature-level.ts";
 import { erase, untilState } from "../key-management/testing/erasing.ts";
 import { MemoryDisk } from "../platform/testing/memory-disk.ts";
+import { readLocally } from "../replica/api/call.ts";
 import { fieldsOf, SearchClient } from "../replica/search/testing/client.ts";
 import { SearchCluster } from "../replica/search/testing/groups.ts";
 import { openSearchNode } from "../replica/search/testing/rig.ts";
@@ -13,9 +14,8 @@ import { sealPayload } from "../state/commands/rdb/payload.ts";
 import { encodeChunk, encodeHeader, seriesEnd } from "../state/commands/rdb/series.ts";
 import { slotOf } from "../state/commands/slot.ts";
 import { Head } from "../state/commands/timeseries/head.ts";
-import { Series } from "../state/commands/timeseries/series.ts";
 import { Rule } from "../state/commands/timeseries/rule.ts";
-import { readLocally } from "../replica/api/call.ts";
+import { Series } from "../state/commands/timeseries/series.ts";
 import { fresh, openTestNode } from "./testing/harness.ts";
 
 const samples = (key: string, from: number, count: number): (string | number)[] => [
@@ -108,6 +108,34 @@ test("time series: rules form no cycle, and a forged one writes only one step", 
   await client.setUp(samples("x", 0, 25), samples("z", 0, 25), "RENAME x w", "TS.DEL w 0 4");
   expect(`${await client.send("TS.RANGE y - +")}`).toBe("0,5,10,10");
   expect(await infoOf(client, "z")).toMatchObject({ totalSamples: 25, rules: [] });
+});
+
+test("time series: a renamed one does not inherit the rule of a replaced key", async () => {
+  const { client } = await openSearchNode();
+  await client.setUp("TS.CREATE t", ...rule("t", "old"), "DEL t", "TS.CREATE t", ...rule("t", "c"));
+  await client.setUp("RENAME old c", samples("t", 0, 150));
+  expect(await client.send("TS.RANGE c - +")).toEqual([]);
+  await client.setUp(...rule("t", "d"), "DEL d", "TS.CREATE u", ...rule("u", "d"));
+  await client.setUp("RENAME t u", samples("u", 150, 200));
+  expect(await client.send("TS.RANGE d - +")).toEqual([]);
+});
+
+test("time series: late samples pay for the bucket that they recompute", async () => {
+  const { client } = await openSearchNode({ workBudget: 4_000_000 });
+  await client.setUp("TS.CREATE t", ...rule("t", "c", 1e6), samples("t", 1000, 3000));
+  expect(await client.send(...samples("t", 0, 80))).toMatch(/REQUEST_TOO_LONG/);
+  expect(await client.send("TS.GET c LATEST")).toEqual([0, "3000"]);
+  await client.setUp(samples("t", 0, 10));
+});
+
+test("time series: a payload that repeats its rules is refused", async () => {
+  const { client } = await openSearchNode();
+  const head = new Head();
+  const name = Buffer.from("c");
+  head.rules = Array(2000).fill(new Rule(name, "sum", { duration: 10, alignment: 0 }));
+  const header = encodeHeader(name, head, { chunks: 0, count: 0, newest: null });
+  const payload = sealPayload(7, [header, seriesEnd]);
+  expect(await client.send("RESTORE", "t", 0, payload)).toMatch(/labels and rules/);
 });
 
 test("time series: an erasure removes a name from the series that remain", async () => {

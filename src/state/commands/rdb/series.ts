@@ -17,6 +17,7 @@ import {
   labelBytesOf,
   policies,
 } from "../timeseries/head.ts";
+import { textOf } from "../timeseries/labels.ts";
 import { chunkBytesMax, chunkBytesMin } from "../timeseries/options.ts";
 import { Results } from "../timeseries/results.ts";
 import {
@@ -27,7 +28,7 @@ import {
   Rule,
 } from "../timeseries/rule.ts";
 import { areOrdered, countOf, type Sample, sampleAt, sampleBytes } from "../timeseries/samples.ts";
-import { Series } from "../timeseries/series.ts";
+import { Series, seriesPrice } from "../timeseries/series.ts";
 import { plus, type Time, timeMax, timeOf } from "../timeseries/time.ts";
 import { seriesType } from "../timeseries/type.ts";
 import { decodeChunk, encodeCompressed } from "./gorilla.ts";
@@ -41,6 +42,11 @@ const ignoreVersion = 8;
 const ruleFlagVersion = 9;
 /** The rows in one written chunk, which then has about Redis's default size. */
 const chunkRows = 8;
+
+/** More than fit into a head, because Redis keeps the rules whose destination is gone. */
+const rulesMax = 1000;
+/** The cost of reading the numbers of one chunk, in decoded elements. */
+const chunkElements = 4;
 
 const comparedSamples = 4096;
 
@@ -138,6 +144,7 @@ export function seriesPayload(series: Series): Buffer {
   const bytes = series.head.count * sampleBytes;
   checkStringLength(bytes, 0);
   budget.pay(encodingUnits(bytes + series.head.descriptionBytes));
+  budget.pay(series.head.labels.length * seriesPrice.label);
   budget.hold(2 * bytes);
   const chunks = Array.from({ length: chunkCountOf(series) }, (_, n) => chunkOf(series, n));
   return sealPayload(rdbType.module, [headerOf(series), ...chunks, seriesEnd]);
@@ -182,6 +189,9 @@ const tooMuchDescription = (): InvalidSeries =>
     `a time series with more than ${descriptionBytesMax} bytes of labels and rules`,
   );
 
+const tooLarge = (): InvalidSeries =>
+  new InvalidSeries("a time series that is too large for one request");
+
 function readLabels(items: ItemReader): Label[] {
   const labels: Label[] = [];
   let bytes = 0;
@@ -195,13 +205,19 @@ function readLabels(items: ItemReader): Label[] {
 }
 
 function readRules(items: ItemReader, head: Head, version: number): void {
-  for (let left = Number(items.unsigned()); left > 0; left--) {
+  const rules = new Map<string, Rule>();
+  const count = Number(items.unsigned());
+  if (count > rulesMax) throw tooMuchDescription();
+  for (let left = count; left > 0; left--) {
     const rule = Rule.read(items, version >= ruleFlagVersion);
+    if (rule.destination.length > descriptionBytesMax) throw tooMuchDescription();
     // Of two rules with one destination, the older one's destination has been deleted.
-    head.rules = head.rules.filter(({ destination }) => !destination.equals(rule.destination));
-    head.rules.push(rule);
-    if (head.descriptionBytes > descriptionBytesMax) throw tooMuchDescription();
+    const name = textOf(rule.destination);
+    rules.delete(name);
+    rules.set(name, rule);
   }
+  head.rules = [...rules.values()];
+  if (head.descriptionBytes > descriptionBytesMax) throw tooMuchDescription();
 }
 
 /**
@@ -250,8 +266,7 @@ function readCompressed(items: ItemReader, reader: RdbReader): Buffer {
   if (count === 0) return Buffer.alloc(0);
   // Each further sample takes at least two bits.
   const samples = Number(bounded(count, 1, 4 * bytes.length + 1));
-  if (!reader.admits(0, samples * sampleBytes))
-    throw new InvalidSeries("a time series that is too large for one request");
+  if (!reader.admits(0, samples * sampleBytes)) throw tooLarge();
   return decodeChunk(bytes, samples, firstTime, firstBits);
 }
 
@@ -274,6 +289,7 @@ export function readSeries(reader: RdbReader): LoadedSeries | null {
     const chunks: Buffer[] = [];
     let after: Time = -1;
     for (let left = count; left > 0; left--) {
+      if (!reader.admits(chunkElements)) throw tooLarge();
       const samples = readChunk(reader, head, after);
       if (samples.length === 0) continue;
       chunks.push(samples);

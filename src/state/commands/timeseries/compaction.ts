@@ -134,6 +134,7 @@ function planCorrection(series: Series, rule: Rule, change: Change, cost: Cost):
   const end = plus(bucketStart(grid, last), grid.duration);
   const predecessor = isWeighted ? series.last(0, minus(start, 1), true) : null;
   const rows = series.rowsBetween(start, change.from) + series.rowsBetween(change.to, end);
+  series.db.budget.pay((rows + 1) * seriesPrice.replayedRow);
   cost.units += (rows + recomputedBucketsMax) * seriesPrice.row;
   destination.addDeletionCost(cost, start, end);
   for (let n = 0; n < recomputedBucketsMax; n++) destination.addPutCost(cost, start);

@@ -15,7 +15,7 @@ import { replyLabels } from "./labels.ts";
 import { rulesOf, sourceOf } from "./links.ts";
 import type { Rule } from "./rule.ts";
 import { sampleBytes } from "./samples.ts";
-import { Series } from "./series.ts";
+import { Series, seriesPrice } from "./series.ts";
 import { minus, timeMax } from "./time.ts";
 
 /** The memory that Redis reports for a series, for each chunk, and for a typical sample. */
@@ -93,6 +93,8 @@ export const info = defineCommand<Args>({
   run({ db }, args, reply) {
     const series = Series.require(db, args.bytes(0));
     const { head } = series;
+    const { labels } = head;
+    db.budget.pay(labels.length * seriesPrice.label);
     const figures = figuresOf(series);
     const source = sourceOf(series)?.series.key;
     const rules = rulesOf(series);
@@ -110,7 +112,7 @@ export const info = defineCommand<Args>({
       ["chunkSize", () => reply.integer(head.chunkBytes)],
       ["chunkType", () => reply.simple(figures.encoding)],
       ["duplicatePolicy", () => (head.policy === null ? reply.nil() : reply.simple(head.policy))],
-      ["labels", () => replyLabels(reply, head.labels)],
+      ["labels", () => replyLabels(reply, labels)],
       ["sourceKey", () => (source === undefined ? reply.nil() : reply.bulk(source))],
       ["rules", () => replyRules(reply, rules)],
       ["ignoreMaxTimeDiff", () => reply.integer(head.ignoredTime)],

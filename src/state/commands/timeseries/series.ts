@@ -57,6 +57,10 @@ export const seriesPrice = {
   rule: 150,
   /** Reading a row. The tree charges this itself. */
   row: price.visit + (8 + rowBytesMax) * commandPrice.streamByte,
+  /** Passing the samples of a row through a rule again. */
+  replayedRow: 30 * 32,
+  /** Decoding a label, and writing it to a reply or a payload. */
+  label: 200,
   /** Writing a number of a reply. */
   repliedNumber: 30,
 } as const;
@@ -186,12 +190,13 @@ export class Series {
 
   /** Visits the stored samples in [from, to], oldest first. They may lie beyond the retention. */
   walk(from: Time, to: Time, visitor: SampleVisitor): void {
+    const last = this.clamped(to);
     let isDone = false;
     const visit = rowVisitor((view, start, end) => {
       for (let at = start; at < end && !isDone; at += sampleBytes) {
         const time = timeAt(view, at);
         if (time < from) continue;
-        isDone = time > to || visitor(time, view.getFloat64(at + valueOffset, true)) === false;
+        isDone = time > last || visitor(time, view.getFloat64(at + valueOffset, true)) === false;
       }
       return !isDone;
     });
@@ -201,17 +206,23 @@ export class Series {
 
   /** Like `walk`, but newest first. */
   walkBack(from: Time, to: Time, visitor: SampleVisitor): void {
+    const last = this.clamped(to);
     let isDone = false;
     const visit = rowVisitor((view, start, end) => {
       for (let at = end - sampleBytes; at >= start && !isDone; at -= sampleBytes) {
         const time = timeAt(view, at);
-        if (time > to) continue;
+        if (time > last) continue;
         isDone = time < from || visitor(time, view.getFloat64(at + valueOffset, true)) === false;
       }
       return !isDone;
     });
     this.visitHead(visit);
     if (!isDone) this.blob.rows.visitBackwards(this.rowsThrough(to) - 1, this.rowCount, visit);
+  }
+
+  /** An open end is a bigint, and comparing samples with one would double the time of a walk. */
+  private clamped(to: Time): Time {
+    return typeof to === "bigint" ? earlier(to, this.head.newest?.time ?? 0) : to;
   }
 
   private visitHead(visit: FieldVisitor): void {
