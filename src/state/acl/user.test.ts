@@ -99,7 +99,7 @@ test("user: a selector may consist of several words", () => {
 });
 
 test("user: rules for missing commands and modules are accepted, and change nothing", () => {
-  const user = userWith("+get", "-@cuckoo", "+@TimeSeries", "+CF.ADD", "-vadd", "+hotkeys|get");
+  const user = userWith("+get", "-@cuckoo", "+@TopK", "+CF.ADD", "-vadd", "+hotkeys|get");
   expect(user).toEqual(userWith("+get"));
   for (const typo of ["-@blom", "-flushal"]) expect(user.change(typo)).toContain("Unknown command");
 });

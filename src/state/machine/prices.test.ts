@@ -2,6 +2,7 @@
 // replicas with different costs would diverge. Add lines here, but never edit a released one.
 import { expect, test } from "vitest";
 import { commands } from "../commands/table.ts";
+import { seriesPrice } from "../commands/timeseries/series.ts";
 import {
   bytePrice,
   commandPrice,
@@ -16,7 +17,16 @@ import { waiterUnitsMin } from "./entry-budget.ts";
 const argumentUnits = Object.fromEntries(
   commands.flatMap(({ name, cost }) => (cost.argumentUnits ? [[name, cost.argumentUnits]] : [])),
 );
-const tables = { price, commandPrice, jsonPrice, bytePrice, luaPrice, shortWrite, argumentUnits };
+const tables = {
+  price,
+  commandPrice,
+  jsonPrice,
+  bytePrice,
+  luaPrice,
+  shortWrite,
+  argumentUnits,
+  seriesPrice,
+};
 
 const pinned = {
   price: {
@@ -82,6 +92,7 @@ const pinned = {
     piece: 4,
     step: 4,
   },
+  seriesPrice: { head: 200, headByte: 0.25, rule: 150, row: 260, repliedNumber: 30 },
   bytePrice: {
     scattered: 3072,
     adjacent: 32,
@@ -108,6 +119,10 @@ const pinned = {
     pageChanges: 2,
   },
   argumentUnits: {
+    "ts.mget": 200,
+    "ts.mrange": 200,
+    "ts.mrevrange": 200,
+    "ts.queryindex": 200,
     increx: 200,
     bitfield: 150,
     bitfield_ro: 100,

@@ -49,6 +49,11 @@ const valuesByName: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^number$/, ["1", "0.5"]],
   [/^error/, ["0.01", "1e-300"]],
   [/^encoding$/, ["u8"]],
+  [/^timestamp$/, ["1", "999", large]],
+  [/^(from-timestamp|align)$/, ["0", "500"]],
+  [/^to-timestamp$/, ["+", "500"]],
+  [/^aggregators$/, ["twa", "last,std.s,twa,countall"]],
+  [/^bucket-timestamp$/, ["mid"]],
   [/^subcommand$/, ["getreg", "decode", "todense"]],
 ];
 

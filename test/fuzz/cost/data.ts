@@ -165,6 +165,8 @@ const filters = [
 function series(name: string, rules: (count: number) => number, ...options: string[]): State {
   const build = ({ count, names: { key, element } }: Shape): Line[] => [
     ["ts.create", key, ...options, "labels", "a", "1"],
+    ["ts.create", "other"],
+    ...(options.length > 0 ? [["ts.createrule", key, "other", "aggregation", "sum", "9"]] : []),
     ...each(rules(count), (n) => [
       ["ts.create", n === 1 ? element : `destination${n}`, "labels", "a", "1"],
       ["ts.createrule", key, n === 1 ? element : `destination${n}`, "aggregation", "twa", "100000"],

@@ -65,13 +65,13 @@ function documentOf(keyType: string, shape: Shape, n: number): Word[] {
   ];
 }
 
-async function openIndexed(keyType: string, shape: Shape): Promise<TestNode> {
+function openNode(): Promise<TestNode> {
   const sizes = { flushBytes: 32 << 20, segmentBytes: 64 << 20, logFileBytes: 64 << 20 };
-  const node = await openTestNode(new MemoryDisk(), {
-    ...sizes,
-    ...smallNode,
-    cacheBytes: 256 << 20,
-  });
+  return openTestNode(new MemoryDisk(), { ...sizes, ...smallNode, cacheBytes: 256 << 20 });
+}
+
+async function openIndexed(keyType: string, shape: Shape): Promise<TestNode> {
+  const node = await openNode();
   const client = new SearchClient(node);
   const schema = Object.entries(fieldTypes).map(
     ([name, type]) => `${keyType === "JSON" ? `$.${name} AS ` : ""}${name} ${type}`,
@@ -110,6 +110,47 @@ export function* catalogTrials(): Generator<Trial> {
     const lines = times(count, (n) => ["ft.create", `i${n}`, ...words]);
     const run = () => benchWith("one hash", indexedData).runAll(lines, budgetMax);
     yield { name: `${describe(lines[0])}, for ${count} indexes`, unitsMax: budgetMax, run };
+  }
+}
+
+const labelQueries = [
+  "ts.queryindex a=1",
+  `ts.queryindex a=1 ${times(many, (n) => `b!=${n}x`).join(" ")}`,
+  `ts.mget latest withlabels filter a=1 b=(${times(many, String)})`,
+  "ts.mrange - + withlabels filter a=1",
+  "ts.mrevrange - + aggregation twa 1 empty filter a=1",
+  `ts.mrange - + filter_by_ts ${times(many, String).join(" ")} filter a=1`,
+  "ts.mrange - + aggregation avg 1 filter a=1 groupby a reduce std.s",
+  "ts.mrange - + withlabels filter a=1 groupby b reduce max",
+].map((line) => line.split(" "));
+
+/** The numbers of series, and of the samples and further labels of each. */
+const labeledShapes = [
+  [5 * many, 2, 1],
+  [20, 5 * many, 1],
+  [20, 2, 3 * many],
+];
+
+export async function* labelTrials(): AsyncGenerator<Trial> {
+  for (const [count, samples, labels] of labeledShapes) {
+    const node = await openNode();
+    const client = new SearchClient(node);
+    const more = times(labels, (n) => [`l${n}`, n]).flat();
+    const seriesOf = (n: number): Word[][] => [
+      ["TS.CREATE", `t${n}`, "LABELS", "a", 1, "b", n, ...more],
+      ["TS.MADD", ...times(samples, (at) => [`t${n}`, 7 * at + n, at / 7]).flat()],
+    ];
+    try {
+      for (let n = 0; n < count; n += 10)
+        await client.setUp(...times(10, (at) => seriesOf(n + at)).flat());
+      await client.send("TS.QUERYINDEX a=0");
+      for (const line of labelQueries) {
+        const name = `${describe(line)}, on ${count} series of ${samples} with ${labels} labels`;
+        yield { name, unitsMax: budget, run: (units = budget) => read(node, line, units) };
+      }
+    } finally {
+      await node.node.close();
+    }
   }
 }
 

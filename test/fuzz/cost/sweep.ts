@@ -7,15 +7,16 @@ import { createContext, Script } from "node:vm";
 import { specs } from "./bench.ts";
 import { trialsOf } from "./commands.ts";
 import { luaTrials } from "./scripts.ts";
-import { catalogTrials, searchTrials } from "./search.ts";
+import { catalogTrials, labelTrials, searchTrials } from "./search.ts";
 import { type Finding, judge, type Trial } from "./trial.ts";
 
 /** The trials by subject: the full name of a command, "search", "catalog" or "lua". */
 export const subjects = new Map<string, () => Iterable<Trial> | AsyncIterable<Trial>>([
   ...specs
-    .filter(({ group }) => group !== "search")
+    .filter(({ readKind }) => readKind !== "search")
     .map((spec) => [spec.name, () => trialsOf(spec)] as const),
   ["search", searchTrials],
+  ["labels", labelTrials],
   ["catalog", catalogTrials],
   ["lua", luaTrials],
 ]);
@@ -31,7 +32,8 @@ const timeout = 120_000;
  */
 export async function* sweep(subject: string, judgesTime = true): AsyncGenerator<Finding | null> {
   for await (const trial of subjects.get(subject)?.() ?? []) {
-    context.work = () => judge(trial, judgesTime, subject !== "search" && subject !== "catalog");
+    context.work = () =>
+      judge(trial, judgesTime, !["search", "labels", "catalog"].includes(subject));
     try {
       yield watched.runInContext(context, { timeout });
     } catch (cause) {

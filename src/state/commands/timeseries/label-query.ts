@@ -141,7 +141,7 @@ export function defineLabelQuery<Parsed extends { readonly filters: readonly Fil
 }
 
 /** In the notation of syntax.ts. */
-export const selectionSyntax = "labels?{withlabels=|label=SELECTED_LABELS*} filter=FILTER*";
+export const selectionSyntax = "labels?{withlabels=|label='SELECTED_LABELS'*} filter=FILTER*";
 
 /** The arguments with which TS.MGET and the ranges choose series, and the labels to show. */
 interface Selection {

@@ -28,9 +28,9 @@ const policySyntax = "{block=|first=|last=|min=|max=|sum=}";
 export const optionSyntax = {
   retention: "retention:integer=RETENTION?",
   encoding: "encoding=ENCODING?{compressed=|uncompressed=}",
-  chunkSize: "size:integer=CHUNK_SIZE?",
-  policy: `policy=DUPLICATE_POLICY?${policySyntax}`,
-  onDuplicate: `override=ON_DUPLICATE?${policySyntax}`,
+  chunkSize: "size:integer='CHUNK_SIZE'?",
+  policy: `policy='DUPLICATE_POLICY'?${policySyntax}`,
+  onDuplicate: `override='ON_DUPLICATE'?${policySyntax}`,
   ignore: "ignore=IGNORE?{max-time-diff:integer max-value-diff:double}",
   labels: "labels=LABELS?*{label value}",
 } as const;

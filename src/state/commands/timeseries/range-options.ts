@@ -10,8 +10,8 @@ import { type Grid, integerAt, parseTime, seriesError, type Time, timeMax } from
 /** In the notation of syntax.ts. */
 export const aggregatorSyntax = `{${aggregators.map((name) => `'${name}'=`).join("|")}}`;
 export const rangeSyntax =
-  "from-timestamp to-timestamp latest=? timestamp:integer=FILTER_BY_TS?* " +
-  "values=FILTER_BY_VALUE?{min:double max:double} count:integer=COUNT? " +
+  "from-timestamp to-timestamp latest=? timestamp:integer='FILTER_BY_TS'?* " +
+  "values='FILTER_BY_VALUE'?{min:double max:double} count:integer=COUNT? " +
   "aggregation?{align=ALIGN? aggregators=AGGREGATION bucket-duration:integer " +
   "bucket-timestamp=BUCKETTIMESTAMP? empty=?}";
 
