@@ -6,9 +6,9 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { openSearchNode } from "../replica/search/testing/rig.ts";
 import { ValueReply } from "../resp/values.ts";
-import { sealParts } from "../state/commands/rdb/payload.ts";
 import { encodeCompressed } from "../state/commands/rdb/gorilla.ts";
 import { decodePayload } from "../state/commands/rdb/loading.ts";
+import { sealParts } from "../state/commands/rdb/payload.ts";
 import { RdbReader } from "../state/commands/rdb/strings.ts";
 
 const path = new URL("../state/commands/timeseries/testdata/replies.jsonl", import.meta.url);

@@ -107,7 +107,7 @@ function Details({ database, field }: { database: number; field: Description["fi
           ],
         ]}
       />
-      <Table
+      <Table<[number, Reply]>
         label="Labels"
         empty="No labels."
         rows={[...field("labels").items.entries()]}

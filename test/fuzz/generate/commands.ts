@@ -4,10 +4,11 @@
  * tests add valid commands, which fill the keys.
  * @module
  */
-import { aggregators } from "../../../src/state/commands/timeseries/bucket.ts";
+
 import { inert, shared } from "../../../src/servers/redis/config/parameters.ts";
 import { FakeServer } from "../../../src/servers/redis/testing/fake.ts";
 import { type Argument, parseArguments } from "../../../src/state/commands/syntax.ts";
+import { aggregators } from "../../../src/state/commands/timeseries/bucket.ts";
 import { blockingCommands } from "../../differential/generate/blocking.ts";
 import { largeCommands } from "../../differential/generate/large.ts";
 import { serverCommands } from "../../differential/generate/server.ts";

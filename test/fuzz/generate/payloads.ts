@@ -4,17 +4,18 @@
  * change reaches the innermost decoder.
  * @module
  */
-import { encodeChunk, encodeHeader } from "../../../src/state/commands/rdb/series.ts";
-import { aggregators } from "../../../src/state/commands/timeseries/bucket.ts";
-import { Head } from "../../../src/state/commands/timeseries/head.ts";
-import { Rule } from "../../../src/state/commands/timeseries/rule.ts";
-import { withSample } from "../../../src/state/commands/timeseries/samples.ts";
+
 import { rdbFile } from "../../../src/import/testing/rdb.ts";
 import { grownHead, newHead } from "../../../src/state/commands/bloom/head.ts";
 import { bloomType } from "../../../src/state/commands/bloom/type.ts";
 import { listpackOf } from "../../../src/state/commands/rdb/listpack.ts";
 import { rdbType, sealParts } from "../../../src/state/commands/rdb/payload.ts";
+import { encodeChunk, encodeHeader } from "../../../src/state/commands/rdb/series.ts";
 import { encodeLong, encodeString } from "../../../src/state/commands/rdb/strings.ts";
+import { aggregators } from "../../../src/state/commands/timeseries/bucket.ts";
+import { Head } from "../../../src/state/commands/timeseries/head.ts";
+import { Rule } from "../../../src/state/commands/timeseries/rule.ts";
+import { withSample } from "../../../src/state/commands/timeseries/samples.ts";
 import type { Choices } from "../../differential/random.ts";
 import type { Command } from "../steps.ts";
 import type { Commands } from "./commands.ts";
