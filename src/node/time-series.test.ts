@@ -123,7 +123,7 @@ test("time series: a renamed one does not inherit the rule of a replaced key", a
 test("time series: late samples pay for the bucket that they recompute", async () => {
   const { client } = await openSearchNode({ workBudget: 4_000_000 });
   await client.setUp("TS.CREATE t", ...rule("t", "c", 1e6), samples("t", 1000, 3000));
-  expect(await client.send(...samples("t", 0, 80))).toMatch(/REQUEST_TOO_LONG/);
+  expect(await client.send("", ...samples("t", 0, 80))).toMatch(/REQUEST_TOO_LONG/);
   expect(await client.send("TS.GET c LATEST")).toEqual([0, "3000"]);
   await client.setUp(samples("t", 0, 10));
 });

@@ -92,7 +92,15 @@ const pinned = {
     piece: 4,
     step: 4,
   },
-  seriesPrice: { head: 200, headByte: 0.25, rule: 150, row: 260, repliedNumber: 30 },
+  seriesPrice: {
+    head: 200,
+    headByte: 0.25,
+    rule: 150,
+    row: 260,
+    replayedRow: 960,
+    label: 200,
+    repliedNumber: 30,
+  },
   bytePrice: {
     scattered: 3072,
     adjacent: 32,
