@@ -5,6 +5,7 @@
 import type { Features } from "../../../base/feature-level.ts";
 import type { Database } from "../../keyspace/api.ts";
 import { price, ValueSize } from "../../keyspace/budget.ts";
+import type { BlobView } from "../../keyspace/collections.ts";
 import { blobChunkBytes, blobChunkCost, blobChunksIn } from "../../keyspace/pages/blob-root.ts";
 import { checkStringLength } from "../limits.ts";
 import { bodyLengthOf, type Piece, readBody } from "../value-types/blobs.ts";
@@ -45,8 +46,7 @@ export function blobParts(type: BlobType, head: Buffer): EncodedPart[] {
 }
 
 /** @throws CommandError if the payload would be too long. */
-export function blobPayload(db: Database, key: Buffer): Buffer {
-  const blob = db.blob(key);
+export function blobPayload(db: Database, blob: BlobView): Buffer {
   checkStringLength(blob.length, 0);
   const parts = blobParts(blobTypeOf(blob.kind), blob.head);
   db.budget.pay(encodingUnits(blob.length) + parts.length * price.kept);

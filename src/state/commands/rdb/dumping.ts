@@ -10,6 +10,8 @@ import type { Budget } from "../../keyspace/budget.ts";
 import type { MemberVisitor } from "../../keyspace/collections.ts";
 import { checkStringLength } from "../limits.ts";
 import { seriesAt } from "../timeseries/links.ts";
+import { Series } from "../timeseries/series.ts";
+import { seriesType } from "../timeseries/type.ts";
 import { blobPayload } from "./blobs.ts";
 import { encodeIntset } from "./compact.ts";
 import { jsonPayload } from "./json.ts";
@@ -138,8 +140,9 @@ export function payloadOf(
     case "list":
       return listPayload(db, key);
     case "blob": {
-      const series = seriesAt(db, key);
-      return series === null ? blobPayload(db, key) : seriesPayload(series);
+      const blob = db.blob(key);
+      if (blob.kind === seriesType.kind) return seriesPayload(Series.require(db, key));
+      return blobPayload(db, blob);
     }
     case "hash":
     case "set":
