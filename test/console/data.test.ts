@@ -233,8 +233,8 @@ test("data: a Bloom filter shows its size, its error rate and how full it is", a
 test("data: a time series has a chart of a chosen period, its labels and its rules", async () => {
   const { visitor, page } = root;
   await redis.call("TS.CREATE", "heat", "LABELS", "room", "hall");
-  await redis.call("TS.CREATE", "heat:hourly");
-  await redis.call("TS.CREATERULE", "heat", "heat:hourly", "AGGREGATION", "twa", 3_600_000);
+  await redis.call("TS.CREATE", "hourly");
+  await redis.call("TS.CREATERULE", "heat", "hourly", "AGGREGATION", "twa", 3_600_000);
   const sampleOf = (n: number) => ["heat", 1_700_001_000_000 + n * 60_000, (n % 50) - 20];
   await redis.call("TS.MADD", ...Array.from({ length: 2880 }, (_, n) => sampleOf(n)).flat());
   await root.open("heat");

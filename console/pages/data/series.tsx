@@ -86,8 +86,6 @@ async function describe(redis: Redis, name: Bytes, { periodMs, aggregator }: Cho
 
 type Description = Awaited<ReturnType<typeof describe>>;
 
-const lengthText = (ms: number): string => (ms < 1000 ? `${ms} ms` : duration(ms));
-
 function Details({ database, field }: { database: number; field: Description["field"] }) {
   const retentionMs = Number(field("retentionTime").text);
   const source = field("sourceKey");
@@ -99,7 +97,7 @@ function Details({ database, field }: { database: number; field: Description["fi
         rows={[
           ["Oldest sample", timeOf("firstTimestamp")],
           ["Newest sample", timeOf("lastTimestamp")],
-          ["Retention", retentionMs === 0 ? "unlimited" : lengthText(retentionMs)],
+          ["Retention", retentionMs === 0 ? "unlimited" : duration(retentionMs)],
           ["Duplicates", field("duplicatePolicy").text || "block"],
           [
             "Source",
@@ -125,7 +123,7 @@ function Details({ database, field }: { database: number; field: Description["fi
         columns={[
           { title: "Destination", cell: ([name]) => <KeyLink database={database} name={name} /> },
           { title: "Aggregation", cell: ([, , aggregator]) => aggregator.toLowerCase() },
-          { title: "Bucket", kind: "number", cell: ([, ms]) => lengthText(Number(ms)) },
+          { title: "Bucket", kind: "number", cell: ([, ms]) => duration(Number(ms)) },
           { title: "Alignment", kind: "number", cell: ([, , , ms]) => count(BigInt(ms)) },
         ]}
       />
@@ -157,7 +155,7 @@ export function TimeSeries({ redis, name }: { redis: Redis; name: Bytes }) {
             ) : (
               <SeriesChart
                 points={points}
-                title={`${aggregator} per ${lengthText(Number(bucketMs))}`}
+                title={`${aggregator} per ${duration(Number(bucketMs))}`}
               />
             )}
             <Details database={redis.database} field={field} />
