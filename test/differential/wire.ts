@@ -57,13 +57,13 @@ export function readTree(bytes: Buffer): Tree {
 /** Removes the built-in modules of either server from replies of HELLO and MODULE LIST. */
 export const withoutModules = (replies: string): string =>
   replies.replace(
-    /\*\d\r\n([%*]\d\r\n\$4\r\nname\r\n\$\d\r\n\w+\r\n\$3\r\nver\r\n.*?args\r\n\*0\r\n)+/gs,
+    /\*\d\r\n([%*]\d\r\n\$4\r\nname\r\n\$\d+\r\n\w+\r\n\$3\r\nver\r\n.*?args\r\n\*0\r\n)+/gs,
     "*0\r\n",
   );
 
 /** Removes the categories of modules from the reply of ACL CAT. */
 export const withoutModuleCategories = (replies: string): string =>
   replies.replace(
-    /\*\d+\r\n(\$8\r\nkeyspace\r\n.*?scripting\r\n)(\$\d\r\n(json|search|bloom)\r\n)*/gs,
+    /\*\d+\r\n(\$8\r\nkeyspace\r\n.*?scripting\r\n)(\$\d+\r\n(json|search|bloom|timeseries)\r\n)*/gs,
     "*N\r\n$1",
   );
