@@ -40,6 +40,12 @@ ft.search i * withscores;ft.search i * nocontent
 ft.aggregate i * groupby 0 reduce tolist 1 @f as all
 ft.create v schema v vector flat 6 type int8 dim 1 distance_metric l2
 ft.hybrid v search * vsim @v $q params 2 q x
+ts.create t labels a b;ts.create u;ts.createrule t u aggregation sum 9;ts.get t;ts.add t 1 1
+ts.madd t 2 2 none 1 1;ts.incrby t 1;ts.decrby t 1;ts.alter t retention 0;ts.get t;ts.info t
+ts.range t - + count 2;ts.revrange t - + count 2 aggregation min,max 9;ts.queryindex a=b
+ts.mget withlabels filter a=b;ts.mrange - + count 1 aggregation sum 9 filter a=b;ts.del t 1 1
+ts.mrevrange - + count 1 filter a=b groupby a reduce sum;ts.deleterule t u
+ts._append u zzzzzzzz12345678
 bf.add b x;bf.debug b;bf.info b;ft.explain i *;ft.explaincli i *;ft.dropindex i dd`
   .split(/[;\n]/)
   .map((line) => line.split(" ").map((word) => word.replace("return_", "return ")));

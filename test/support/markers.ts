@@ -69,7 +69,7 @@ const kinds: readonly Kind[] = [
     (k) => ["UNLINK", k],
     (k) => ["BF.CARD", k],
   ],
-  [(k, t) => ["TS.INCRBY", k, "1", "LABELS", t, t], (k) => ["UNLINK", k], (k) => ["EXISTS", k]],
+  [(k, t) => ["TS.INCRBY", k, "1", "LABELS", t, t], (k) => ["UNLINK", k], (k) => ["TS.INFO", k]],
 ];
 
 export class Markers {
