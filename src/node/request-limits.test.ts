@@ -103,12 +103,21 @@ test("memory: below 512 MiB, the limits shrink at level 6, and a replay ends ali
   const refusal = /STRING_TOO_LONG.*the limit is 8 MiB, .* at least 216 MiB/;
   expect(await node.run("setrange", "k", "12000001", "x")).toMatch(refusal);
   expect(await script("redis.call('append', 'k', 'x')")).toMatch(refusal);
+  expect(await node.run("setrange", "k", "12000000", "y")).toBe(":12000001\r\n");
+  expect(await node.run("setbit", "k", "96000007", "0")).toBe(":1\r\n");
+  expect(await node.run("setbit", "k", "96000008", "0")).toMatch(refusal);
   expect(await node.run("setrange", "fits", `${(8 << 20) - 1}`, "x")).toBe(`:${8 << 20}\r\n`);
   const copy = disk.fork({ kind: "kept" });
   await node.node.close();
   node = await openTestNode(copy, options, { memoryBytes: 512 << 20 });
   expect(await node.run("strlen", "k")).toBe(":12000001\r\n");
   expect(await node.run("append", "k", "x")).toBe(":12000002\r\n");
+  await node.node.close();
+  node = await openTestNode(copy, options, small);
+  expect(await node.run("bitfield", "k", "get", "u8", "0", "set", "u8", "#12000001", "0")).toBe(
+    "*2\r\n:0\r\n:120\r\n",
+  );
+  expect(await node.run("setrange", "k", "12000001", "xx")).toContain("STRING_TOO_LONG");
 });
 
 test("memory: a library that is too large fails alike, whether or not it is cached", async () => {

@@ -199,7 +199,9 @@ export const nodeErrors = {
     retryable: true,
     what: "the reply would exceed the memory limit for client output buffers",
     kept: "no data was changed",
-    todo: "read in smaller batches, for example with GETRANGE or SCAN, or try again later",
+    todo:
+      "read less at once, as with GETRANGE or SCAN, or give the node more memory. A retry helps " +
+      "only if other clients had unread replies",
   },
   ENTRY_TOO_LONG: {
     retryable: true,
@@ -229,7 +231,7 @@ export const nodeErrors = {
     retryable: false,
     what: "the command or transaction would change too much data at once",
     kept: "it was not executed",
-    todo: "add, copy or remove at most 10,000 elements at a time; DEL and RENAME work at any size",
+    todo: "add, copy or remove fewer elements at a time, such as 1,000; DEL and RENAME work at any size",
   },
   STRING_TOO_LONG: {
     retryable: false,

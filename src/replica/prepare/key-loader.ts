@@ -129,15 +129,19 @@ export class KeyLoader implements KeyPreload {
       this.askDestinations(spec, db, args);
     this.dependent.endCommand(spec, parsed, this.awaited.length > 0);
     if (spec.cost.stringEnd !== undefined)
-      this.admitString(spec.cost.stringEnd(parsed, this.sizes.namedBytes - namedBytes));
+      this.admitString(db, args, spec.cost.stringEnd(parsed, this.sizes.namedBytes - namedBytes));
   }
 
   /** Refuses the whole request if a string would reject one of its writes as too long. */
-  private admitString(length: number): void {
+  private admitString(db: number, args: Args, length: number): void {
     const { memory } = this.budget;
     const bytesMax = memory.requestChangeMax;
     // Above the limit that applies to all nodes, the command itself returns Redis's error.
     if (length <= bytesMax || length > stringBytesMax) return;
+    // A string that was stored with more memory can still be edited, as long as it does not grow.
+    const database = this.dryRun.database(db);
+    const key = args.bytes(0);
+    if (database.typeOf(key) === "string" && length <= database.string(key).length) return;
     const detail = memory.explain(bytesMax, length - bytesMax);
     const advice = detail === undefined ? {} : { todo: smallNodeAdvice.STRING_TOO_LONG as string };
     throw new StrongroomError("STRING_TOO_LONG", detail ?? `at most ${bytesMax} bytes`, advice);
