@@ -138,4 +138,7 @@ test("memory: a library that is too large fails alike, whether or not it is cach
   expect(await node.run("fcall", "f22", "0")).toBe(cached);
   await node.run("function", "load", library(19));
   expect(await node.run("fcall", "f19", "0")).toBe(`:${2 ** 19}\r\n`);
+  expect(await node.run("function", "list")).toMatch(/^-ERR \[SCRIPT_TOO_LARGE\] .*'l22'/);
+  expect(await node.run("function", "list", "libraryname", "l1*")).toContain("f19");
+  expect(await node.run("function", "dump")).toContain("name=l22");
 });

@@ -118,13 +118,29 @@ export function librarySources({ internal }: Keyspace) {
   return found.sort((one, other) => (one.name < other.name ? -1 : 1));
 }
 
-/** All libraries in the order of their names. */
-export function allLibraries(keyspace: Keyspace, scripts: ScriptRuntime): Library[] {
-  return librarySources(keyspace).map(({ name, digest, source }) => ({
-    name,
-    source,
-    functions: load(keyspace.budget, scripts, digest, source).functions,
-  }));
+/**
+ * The libraries whose names pass a test, in the order of their names.
+ * @throws CommandError that names a library which was stored with more memory than there is now.
+ */
+export function matchingLibraries(
+  keyspace: Keyspace,
+  scripts: ScriptRuntime,
+  matches: (name: string) => boolean,
+): Library[] {
+  const sources = librarySources(keyspace).filter(({ name }) => matches(name));
+  return sources.map(({ name, digest, source }) => {
+    try {
+      return { name, source, functions: load(keyspace.budget, scripts, digest, source).functions };
+    } catch (error) {
+      if (!(error instanceof CommandError && error.message.includes("[SCRIPT_TOO_LARGE]")))
+        throw error;
+      throw new CommandError(
+        `ERR [SCRIPT_TOO_LARGE] the library '${name}' does not fit into this node's memory; its ` +
+          "source is still stored, and FUNCTION DUMP returns it; add memory, replace or delete " +
+          "that library, or list the others with LIBRARYNAME",
+      );
+    }
+  });
 }
 
 /** @throws CommandError if a name is in use. In that case nothing has changed. */

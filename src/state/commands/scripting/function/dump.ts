@@ -8,8 +8,7 @@
 import { defineCommand } from "../../command.ts";
 import { sealParts } from "../../rdb/payload.ts";
 import { encodeString, encodingUnits } from "../../rdb/strings.ts";
-import { innerOf } from "../evaluate.ts";
-import { allLibraries } from "../libraries.ts";
+import { librarySources } from "../libraries.ts";
 
 /** RDB_OPCODE_FUNCTION2 of rdb.h: the source of a library follows as a string. */
 export const libraryOpcode = 245;
@@ -26,7 +25,7 @@ export const dump = defineCommand<null>({
   complexity: "O(bytes of all libraries)",
   parse: () => null,
   run(context, _parsed, reply) {
-    const libraries = allLibraries(context.keyspace, innerOf(context).scripts);
+    const libraries = librarySources(context.keyspace);
     for (const { source } of libraries) context.keyspace.budget.pay(encodingUnits(source.length));
     const parts = libraries.flatMap(({ source }) => [
       Buffer.of(libraryOpcode),

@@ -11,7 +11,7 @@ import { CommandError } from "../../../keyspace/errors.ts";
 import { defineCommand } from "../../command.ts";
 import { paidMatch } from "../../glob.ts";
 import { innerOf } from "../evaluate.ts";
-import { allLibraries, type Library } from "../libraries.ts";
+import { type Library, matchingLibraries } from "../libraries.ts";
 
 interface Parsed {
   readonly pattern: Buffer | null;
@@ -66,10 +66,10 @@ export const list = defineCommand<Parsed>({
     return { pattern, withCode };
   },
   run(context, { pattern, withCode }, reply) {
-    const found = allLibraries(context.keyspace, innerOf(context).scripts).filter(
-      ({ name }) =>
-        pattern === null || paidMatch(context.keyspace.budget, pattern, Buffer.from(name)),
-    );
+    const { keyspace } = context;
+    const matches = (name: string): boolean =>
+      pattern === null || paidMatch(keyspace.budget, pattern, Buffer.from(name));
+    const found = matchingLibraries(keyspace, innerOf(context).scripts, matches);
     reply.array(found.length);
     for (const library of found) writeLibrary(library, withCode, reply);
   },
