@@ -59,8 +59,8 @@ const isFault = {
 
 const neverRecorded =
   "The audit log never records PUBLISH, expiry, eviction, or commands that work on files, such " +
-  "as import, export and restore. A blocked command, or a subscription in the library, is " +
-  "recorded only when it begins.";
+  "as export and restore. An import appears as the writes of the user with which it has logged " +
+  "in. A blocked command, or a subscription in the library, is recorded only when it begins.";
 
 const iso = (ms: number): string => new Date(ms).toISOString();
 const during = ({ fromMs, toMs }: Period): string => `From ${iso(fromMs)} to ${iso(toMs)}`;
