@@ -17,6 +17,7 @@ import { erasureOperations } from "../key-management/erasure/operations.ts";
 import { KekLock } from "../key-management/kek-lock.ts";
 import { keyOperations } from "../key-management/operations.ts";
 import { type VerifyProgress, verifyNode } from "../key-management/verify-node.ts";
+import { anonymousBytes } from "../platform/process/memory.ts";
 import { keepingAlive } from "../platform/process/scheduler.ts";
 import type { NodeStatus, RotateResult } from "../replica/api/api.ts";
 import type { ErasureOperations } from "../replica/api/erasure-api.ts";
@@ -263,7 +264,13 @@ export class ServingNode implements StrongroomNode {
     if (this.readingPast !== null) throw new StrongroomError("PAST_BUSY");
     const { source } = this.openBackup(options.signal, options.progress);
     const timeline = this.replica.backup?.status().timeline ?? "";
-    const parts = { node: this.node, source, erasure: this.erasure, timeline };
+    const parts = {
+      node: this.node,
+      source,
+      erasure: this.erasure,
+      timeline,
+      usedBytes: anonymousBytes,
+    };
     const reading = readPastKeys(parts, request, visit).finally(() => {
       this.readingPast = null;
     });

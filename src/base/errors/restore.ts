@@ -73,6 +73,14 @@ export const restoreErrors = {
     kept: "nothing was read or changed",
     todo: "free some space, ask another node, or use `strongroom backup restore` elsewhere",
   },
+  PAST_MEMORY_FULL: {
+    retryable: false,
+    what: "the node has too little free memory for a temporary copy of the earlier state",
+    kept: "the replay has ended, the node keeps serving, and any keys that were restored remain",
+    todo:
+      "give the node more memory, or run `strongroom backup export` on another machine, and " +
+      "`strongroom import --merge` on its file",
+  },
   BACKUP_HEAD_HIDDEN: {
     retryable: false,
     what: "the backup is missing records that its node wrote",

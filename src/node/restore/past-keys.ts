@@ -12,6 +12,8 @@ import { readAt } from "../../backup/read/rdb.ts";
 import { type BackupSource, checkSignal, timelinesAt } from "../../backup/read/source.ts";
 import { Timelines } from "../../backup/read/timeline.ts";
 import { StrongroomError } from "../../base/errors.ts";
+import { makeRoom } from "../../base/garbage.ts";
+import { isSmall, residentBytesBesideEtcd } from "../../base/memory-budget.ts";
 import { erasedLater } from "../../key-management/erasure/restored.ts";
 import { ScratchDisk } from "../../platform/disk/scratch.ts";
 import type { ErasureOperations } from "../../replica/api/erasure-api.ts";
@@ -37,6 +39,8 @@ export interface PastPage {
   readonly keys: readonly Buffer[];
   /** Runs a read of the earlier state. It is valid only while the page is being visited. */
   read<T>(work: (context: CommandContext) => T): T;
+  /** Call before a key's value is dumped. @throws PAST_MEMORY_FULL. */
+  requireRoomFor(key: Buffer): void;
   /**
    * Call before anything of the page is shown or stored.
    * @throws PAST_ERASURE_PENDING if an erasure has begun since the backup was read.
@@ -50,6 +54,8 @@ interface PastParts {
   readonly erasure: ErasureOperations;
   /** The timeline that this node's group is writing, or "" if it is not known. */
   readonly timeline: string;
+  /** Measures the memory of the process. */
+  readonly usedBytes: () => number;
 }
 
 type Visit = (page: PastPage) => Promise<void>;
@@ -57,6 +63,15 @@ type Visit = (page: PastPage) => Promise<void>;
 const scanKeys = 256;
 /** The serving replica has the node's memory, so the second one gets little. */
 const cacheBytesMax = 64 << 20;
+const smallCacheBytesMax = 4 << 20;
+/**
+ * The memory that is left for the kernel, and for the requests that arrive before the next check.
+ */
+const marginBytes = 24 << 20;
+/** A value is copied several times between its dump and its place in the live database. */
+const copiesPerValue = 4;
+/** Smaller amounts of memory are within the margin. */
+const checkedBytesMin = 1 << 20;
 /** The replayed log needs space too, and the node must keep room for its own writes. */
 const spacePerBaseByte = 2;
 
@@ -75,6 +90,24 @@ async function requireSpace({ disk, options }: NodeContext, cut: Cut): Promise<v
   const needed = spacePerBaseByte * bytesOfBase(content);
   if (disk.freeBytes(options.dataDir) < needed)
     throw new StrongroomError("PAST_DISK_FULL", `it needs ${Math.ceil(needed / 2 ** 20)} MiB`);
+}
+
+/**
+ * The second replica has a key index of its own, for which the node's limits leave no room. Its
+ * size is not known in advance, so the process is measured as the replay advances.
+ * @throws PAST_MEMORY_FULL if `bytes` more could make the kernel kill the node.
+ */
+function requireMemory({ node, usedBytes }: PastParts, bytes = checkedBytesMin): void {
+  if (bytes < checkedBytesMin) return;
+  const { memoryBytes } = node.settings;
+  const bytesMax =
+    node.etcdBytes > 0 ? residentBytesBesideEtcd(memoryBytes) : memoryBytes - marginBytes;
+  makeRoom(bytes);
+  if (usedBytes() + bytes > bytesMax)
+    throw new StrongroomError(
+      "PAST_MEMORY_FULL",
+      `it has ${Math.floor(memoryBytes / 2 ** 20)} MiB`,
+    );
 }
 
 /** Yields the candidates for a request in pages, each with the completed fraction of the search. */
@@ -97,7 +130,7 @@ function* candidates(read: PastPage["read"], { database, keys, prefixes }: PastR
 
 async function visitGroup(
   replica: Replica,
-  { cut, guard }: { readonly cut: Cut; readonly guard: ErasureGuard },
+  { parts, cut, guard }: { parts: PastParts; cut: Cut; guard: ErasureGuard },
   request: PastRequest,
   visit: Visit,
 ): Promise<void> {
@@ -111,11 +144,13 @@ async function visitGroup(
   using erased = erasedLater(replica, cut.erasures);
   const isWanted = (key: Buffer): boolean =>
     cut.slots[slotOf(key)] === 1 && erased.match(key) === null && read(({ db }) => db.exists(key));
+  const requireRoomFor = (key: Buffer): void =>
+    requireMemory(parts, copiesPerValue * read(({ db }) => db.memoryBytes(key)));
   const step = `group ${cut.group}: reading the keys`;
   for (const { found, part } of candidates(read, request)) {
     source.progress(step, part);
     const keys = found.filter(isWanted);
-    if (keys.length > 0) await visit({ keys, read, confirm: () => guard.check() });
+    if (keys.length > 0) await visit({ keys, read, requireRoomFor, confirm: () => guard.check() });
     await node.scheduler.yieldNow();
     checkSignal(source);
   }
@@ -130,10 +165,20 @@ export async function readPastKeys(parts: PastParts, request: PastRequest, visit
   const { node, erasure } = parts;
   const { disk, clock, random, scheduler, build, kekSet, options } = node;
   await using guard = await ErasureGuard.start(erasure, scheduler);
-  const source = { ...parts.source, signal: AbortSignal.any([parts.source.signal, guard.signal]) };
+  const source: BackupSource = {
+    ...parts.source,
+    signal: AbortSignal.any([parts.source.signal, guard.signal]),
+    progress(step, part) {
+      requireMemory(parts);
+      parts.source.progress(step, part);
+    },
+  };
   await using timelines = new Timelines(source);
   const dataDir = `${options.dataDir}/${folders.past}`;
-  const cacheBytes = Math.min(options.cacheBytes, cacheBytesMax);
+  const cacheBytes = Math.min(
+    options.cacheBytes,
+    isSmall(node.settings.memoryBytes) ? smallCacheBytesMax : cacheBytesMax,
+  );
   using scratch = ScratchDisk.ephemeral(disk, random, dataDir);
   const deps = { disk: scratch, clock, random, scheduler, build, source, kekSet };
   try {
@@ -146,7 +191,7 @@ export async function readPastKeys(parts: PastParts, request: PastRequest, visit
         using directory = new NewDirectory(disk, dataDir);
         const replay = { system: systemAt(directory.path), kekSet, cut };
         await withReplayed(replay, (replica) =>
-          visitGroup(replica, { cut, guard }, request, visit),
+          visitGroup(replica, { parts, cut, guard }, request, visit),
         );
       });
     }

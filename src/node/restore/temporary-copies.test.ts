@@ -38,6 +38,7 @@ async function started() {
           source,
           erasure: node.node.erasure,
           timeline: "",
+          usedBytes: () => 0,
         };
         const wanted = { database: 0, keys: [Buffer.from("k")], prefixes: [] };
         return readPastKeys(parts, { ...wanted, target: { by: "newest" } }, async () => {});

@@ -16,6 +16,10 @@ export type Run = (commands: readonly Words[]) => Promise<Reply[]>;
 /** The commands of one call are sent once their payloads have this size. */
 const batchBytesMax = 1 << 20;
 
+const tooLarge =
+  "ERR [COMMAND_TOO_LARGE] a value is too large for a single RESTORE; to get it back, run " +
+  "`strongroom backup export`, and then `strongroom import --merge` on its file";
+
 export class Restoring {
   /** See `RestorePastKeysResponse` in past.proto. */
   readonly counts = { restored: 0n, existing: 0n, expired: 0n, failed: 0n, failure: "" };
@@ -59,6 +63,7 @@ export class Restoring {
       return "counted";
     }
     if (dryRun) return ["EXISTS", to];
+    page.requireRoomFor(key);
     try {
       const payload = page.read(({ db }) => copiedPayloadOf(db, key, db.typeOf(key)));
       // All fields of the hash had expired by then.
@@ -81,7 +86,7 @@ export class Restoring {
       const exists = dryRun ? !replace && textOf(reply) === "1" : error?.startsWith("BUSYKEY");
       if (exists) counts.existing++;
       else if (error === null) counts.restored++;
-      else this.fail(error);
+      else this.fail(error.includes("[COMMAND_TOO_LARGE]") ? tooLarge : error);
     }
     // An erasure that began just before the writes may have missed them, so the caller must know.
     await page.confirm();
