@@ -309,7 +309,7 @@ export const searchSettings = {
     min: mebibyte,
     max: Number.MAX_SAFE_INTEGER,
     default: undefined,
-    defaultText: "a quarter of the memory",
+    defaultText: "a quarter of the memory, or 32 MiB of 192",
     help: "memory for search indexes and their cursors",
     see: "../search.md#operation",
     node: true,

@@ -1,8 +1,10 @@
 // Goal: a node with 192 MiB and an almost full key index survives requests and loads at its own
 // limits and far above them, and starts again afterwards.
 // Method: the short run takes a sample of the requests that are sized for 1 GiB.
+import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { sized } from "../../src/platform/testing/sized.ts";
+import { startProgram } from "../support/program.ts";
 import { Server } from "../support/server.ts";
 import { bytes, type Container, limitsIn, mebibyte, shownMemory, times } from "./container.ts";
 import { clientLoads, dataLoads, searchLoads } from "./loads.ts";
@@ -104,6 +106,21 @@ test("192 MiB: a Redis replica that reads nothing is disconnected in time", long
     await node.send(times(100, (n) => ["SET", `k${n}`, bytes(100_000)]));
   await node.check("a stalled replica");
   await expect.poll(isAttached, { timeout: 60_000 }).toBe(false);
+});
+
+test("192 MiB: the kernel would kill a command before it kills the node", async () => {
+  const environment = shownMemory(192);
+  const server = new Server({ environment });
+  onTestFinished(() => server.kill());
+  await server.start();
+  const scoreOf = (pid: unknown) => Number(readFileSync(`/proc/${pid}/oom_score_adj`, "latin1"));
+  const words = ["cli", "--port", String(server.port), "BLPOP", "none", "0"];
+  const [beside, elsewhere] = [startProgram(words, { environment }), startProgram(words)];
+  onTestFinished(() => [beside, elsewhere].forEach((one) => void one.signal("SIGKILL")));
+  const client = await server.client();
+  await expect.poll(() => client.call("INFO", "clients")).toContain("blocked_clients:2");
+  const scores = [beside, elsewhere, server.process].map((one) => scoreOf(one?.child.pid));
+  expect(scores).toEqual([1000, scoreOf("self"), scoreOf("self")]);
 });
 
 test("128 MiB: a new database is refused, whereas an existing one starts with a risk", async () => {

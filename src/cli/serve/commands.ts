@@ -57,6 +57,11 @@ export function takesRedisFlags(argv: readonly string[]): boolean {
   return startsNode(argv) || (argv[0] === "cluster" && argv[1] === "recover");
 }
 
+/** True for the commands that may run until they are stopped: a node or a standby. */
+export function isServer(argv: readonly string[]): boolean {
+  return takesRedisFlags(argv) || (argv[0] === "backup" && argv.includes("--follow"));
+}
+
 /** @returns the exit status. */
 export async function runNode<Node extends ServedNode>(
   on: StartDeps<Node>,

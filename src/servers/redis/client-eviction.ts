@@ -35,7 +35,9 @@ const stepBytes = 4 << 20;
 /** Above this fraction of the limit, growth is also counted as garbage. */
 const crowdedShare = 1 / 2;
 
-const reason = "clients are using too much memory in total, and this one is using the most";
+const reason =
+  "clients are using too much memory in total, and this one is using the most; see " +
+  "docs/operations/sizing.md#the-size-of-a-request";
 
 /** Unauthenticated clients are evicted first, so that they cannot crowd out other clients. */
 function evictionOrder(one: Evictable, other: Evictable): number {
