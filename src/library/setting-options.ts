@@ -94,7 +94,10 @@ export interface LibrarySettings {
    * quarters of the memory.
    */
   readonly indexBytesMax?: number | undefined;
-  /** Memory for search indexes and their cursors. In bytes. Default: a quarter of the memory. */
+  /**
+   * Memory for search indexes and their cursors. In bytes. Default: a quarter of the memory, or 32
+   * MiB of 192.
+   */
   readonly searchBytesMax?: number | undefined;
   /** With off, start without building any search index; queries then fail. Default: on. */
   readonly searchIndexing?: "on" | "off" | undefined;

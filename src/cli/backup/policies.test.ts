@@ -17,7 +17,7 @@ test("policies: an option precedes the original's value, which precedes the defa
   const inherited = { "rotate-after": "30d 1gb", "backup-keep": "864000000" };
   expect(linesFor({ "backup-keep": "2d" }, inherited)).toEqual([
     "  erase-within  none (default)",
-    "  rotate-after  30d, 1gb (as in the original)",
+    "  rotate-after  30d, 1gb (as the original had then)",
     "  backup-keep   2d (the original had 10d)",
   ]);
 });

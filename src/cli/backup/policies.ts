@@ -33,7 +33,7 @@ export function shownPolicies(settings: Settings, inherited: PolicyTexts): Shown
 export function policyLines(policies: readonly ShownPolicy[]): string[] {
   const noteOf = ({ value, isDefault, original }: ShownPolicy): string => {
     if (original === null) return isDefault ? " (default)" : "";
-    return value === original ? " (as in the original)" : ` (the original had ${original})`;
+    return value === original ? " (as the original had then)" : ` (the original had ${original})`;
   };
   return [
     "with this machine's settings, the database will have:",

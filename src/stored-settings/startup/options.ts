@@ -140,17 +140,21 @@ export function lineOffers(
     const user = readLine(users.host.sha256, text, how.openChannels);
     if (user === undefined) return [];
     const { name } = user;
-    const isOverridden = name === defaultName && how.hasPassword && user.passwords.length === 0;
+    const isBesidePassword = name === defaultName && how.hasPassword;
+    const isOverridden = isBesidePassword && user.passwords.length === 0;
+    // ACL LOAD would make such a password work, although it is usually an outdated one.
+    const hasRivalPassword = isBesidePassword && !isOverridden;
+    const note = hasRivalPassword ? ", which gives default a password beside requirepass" : "";
     const line = (): User =>
       isOverridden ? withCredentials(user, credentialsOf(users.storedDefault())) : user;
     return {
       name: userSetting(name),
-      label: `${setting} (${place} ${n + 1})`,
+      label: `${setting} (${place} ${n + 1}${note})`,
       option: options.get(userSetting(name)),
       wanted: () => String(line()),
       stored: () => storedRules(users, name),
       isRevoked: () => hasRevokedGrant(users, line(), storedUser(users, name)),
-      command: commandFor(node, file),
+      command: hasRivalPassword ? null : commandFor(node, file),
       readAs: (openChannels) => readLine(users.host.sha256, text, openChannels) as User,
     };
   });

@@ -595,6 +595,17 @@ test("report: a line is found by its number, whatever the bytes of its user's na
   expect(labelsOf(started.ignored)).toEqual(["aclfile (line 1)"]);
 });
 
+test("report: ACL LOAD is not advised for a password that requirepass has replaced", async () => {
+  const lines = ["default on >a +@all", "app on >p"];
+  await start({ password: "a", users: lines });
+  await users.set("app", ["+get"]);
+  await start({ password: "b", users: lines });
+  expect(started.ignored.map(({ label, command }) => [label, command?.slice(0, 8)])).toEqual([
+    ["aclfile (line 1, which gives default a password beside requirepass)", undefined],
+    ["aclfile (line 2)", "ACL LOAD"],
+  ]);
+});
+
 test("restore: a line for a new user lets the operator in, and deletes no other user", async () => {
   await start({ password: "a" });
   await users.set("app", ["on", ">p"]);
