@@ -86,7 +86,7 @@ test("health: it names a slow machine, and the command that relieves it", { time
   const slow = await etcdLeader();
   const other = slow === a ? b : a;
   const nodeId = a.file.nodes[slow.address];
-  expect(await other.run("cluster", "failover", nodeId)).toMatchObject({ status: 0 });
+  expect(await other.run("cluster", "failover", slow.address)).toMatchObject({ status: 0 });
   const pid = slow.pidOf("node");
   let isSlow = true;
   const throttling = (async () => {
