@@ -64,6 +64,6 @@ export const withoutModules = (replies: string): string =>
 /** Removes the categories of modules from the reply of ACL CAT. */
 export const withoutModuleCategories = (replies: string): string =>
   replies.replace(
-    /\*\d+\r\n(\$8\r\nkeyspace\r\n.*?scripting\r\n)(\$\d+\r\n(json|search|bloom|timeseries)\r\n)*/gs,
+    /\*\d+\r\n(\$8\r\nkeyspace\r\n.*?scripting\r\n)(\$\d+\r\n(json|search|bloom|times\w+)\r\n)*/gs,
     "*N\r\n$1",
   );

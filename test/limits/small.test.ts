@@ -115,7 +115,8 @@ test("192 MiB: the kernel would kill a command before it kills the node", async 
   await server.start();
   const scoreOf = (pid: unknown) => Number(readFileSync(`/proc/${pid}/oom_score_adj`, "latin1"));
   const words = ["cli", "--port", String(server.port), "BLPOP", "none", "0"];
-  const [beside, elsewhere] = [startProgram(words, { environment }), startProgram(words)];
+  const beside = startProgram(words, { environment });
+  const elsewhere = startProgram(words);
   onTestFinished(() => [beside, elsewhere].forEach((one) => void one.signal("SIGKILL")));
   const client = await server.client();
   await expect.poll(() => client.call("INFO", "clients")).toContain("blocked_clients:2");

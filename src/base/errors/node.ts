@@ -231,7 +231,7 @@ export const nodeErrors = {
     retryable: false,
     what: "the command or transaction would change too much data at once",
     kept: "it was not executed",
-    todo: "add, copy or remove fewer elements at a time, such as 1,000; DEL and RENAME work at any size",
+    todo: "add, copy or remove about 1,000 elements at a time; DEL and RENAME work at any size",
   },
   STRING_TOO_LONG: {
     retryable: false,

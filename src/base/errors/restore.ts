@@ -78,8 +78,8 @@ export const restoreErrors = {
     what: "the node has too little free memory for a temporary copy of the earlier state",
     kept: "the replay has ended, the node keeps serving, and any keys that were restored remain",
     todo:
-      "give the node more memory, or run `strongroom backup export` on another machine, and " +
-      "`strongroom import --merge` on its file",
+      "give the node more memory, or run `strongroom backup export --rdb FILE` on another " +
+      "machine, and then `strongroom import FILE --merge`",
   },
   BACKUP_HEAD_HIDDEN: {
     retryable: false,

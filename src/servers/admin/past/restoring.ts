@@ -18,7 +18,7 @@ const batchBytesMax = 1 << 20;
 
 const tooLarge =
   "ERR [COMMAND_TOO_LARGE] a value is too large for a single RESTORE; to get it back, run " +
-  "`strongroom backup export`, and then `strongroom import --merge` on its file";
+  "`strongroom backup export --rdb FILE`, and then `strongroom import FILE --merge`";
 
 export class Restoring {
   /** See `RestorePastKeysResponse` in past.proto. */

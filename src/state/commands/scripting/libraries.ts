@@ -6,7 +6,7 @@
  */
 
 import type { Keyspace } from "../../keyspace/api.ts";
-import { type Budget, price, storedBytes } from "../../keyspace/budget.ts";
+import { type Budget, OverBudget, price, storedBytes } from "../../keyspace/budget.ts";
 import { CommandError } from "../../keyspace/errors.ts";
 import type { LoadedLibrary } from "../../lua/engine.ts";
 import { type LibraryFunction, namePattern, wrongName } from "../../lua/register-function.ts";
@@ -132,8 +132,8 @@ export function matchingLibraries(
     try {
       return { name, source, functions: load(keyspace.budget, scripts, digest, source).functions };
     } catch (error) {
-      if (!(error instanceof CommandError && error.message.includes("[SCRIPT_TOO_LARGE]")))
-        throw error;
+      // It was loaded when it was stored, so only a lower memory limit can have stopped it.
+      if (!(error instanceof CommandError) || error instanceof OverBudget) throw error;
       throw new CommandError(
         `ERR [SCRIPT_TOO_LARGE] the library '${name}' does not fit into this node's memory; its ` +
           "source is still stored, and FUNCTION DUMP returns it; add memory, replace or delete " +
