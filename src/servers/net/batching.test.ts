@@ -23,7 +23,7 @@ const exceptions = {
   "it blocks its connection in Redis too":
     "blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin wait waitaof migrate",
   "it may wait for a key listing or an index, which it cannot do inside a log entry":
-    "keys randomkey scan ft.",
+    "keys randomkey scan ft. ts.mget ts.mrange ts.mrevrange ts.queryindex",
   "it must see the earlier writes, and later ones must count as changes": "watch",
   "it is sent once per connection, or changes how replies are sent": `asking auth client hello
     monitor psubscribe punsubscribe quit readonly readwrite reset ssubscribe subscribe sunsubscribe
@@ -48,7 +48,10 @@ evalsha_ro ${sha} 0|script exists ${sha}|fcall f 0|fcall_ro f 0|function list
 delifeq k v|restore-asking k 0 x|json.forget j|hexpire h 9 fields 1 f|hpexpire h 9000 fields 1 f
 hexpireat h 9999999999 fields 1 f|hpexpireat h 9999999999999 fields 1 f|httl h fields 1 f
 hpttl h fields 1 f|hexpiretime h fields 1 f|hpexpiretime h fields 1 f|hpersist h fields 1 f
-hgetdel h fields 1 f|hgetex h ex 9 fields 1 f|bf.add b x; bf.debug b`.split(/[|\n]/);
+hgetdel h fields 1 f|hgetex h ex 9 fields 1 f|bf.add b x; bf.debug b
+ts.create t; ts.create u; ts.createrule t u aggregation avg 9; ts.deleterule t u
+ts.add t * 1; ts.madd t * 1; ts.alter t labels a b; ts.del t 0 9|ts.incrby t 1; ts.decrby t 1|ts._append t x
+ts.add t * 1; ts.get t; ts.info t; ts.range t - +; ts.revrange t - +`.split(/[|\n]/);
 
 /** The first successful call of each command, with the calls before it. */
 function examples(): Map<string, Example> {
