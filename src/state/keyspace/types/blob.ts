@@ -68,8 +68,9 @@ export class StoredBlob extends CollectionView implements BlobView {
 
   get rows(): StoredBlobRows {
     this.rowView ??= new StoredBlobRows(this.shared, () => this.addTree());
-    if (!this.areRowsOpen)
-      this.rowView.open(this.keyspace, this.key, this.hasTree ? this.id : 0, this.nowMs);
+    // The tree of a long body holds its chunks, which are not rows.
+    const id = this.hasTree && this.bodyBytes === 0 ? this.id : 0;
+    if (!this.areRowsOpen) this.rowView.open(this.keyspace, this.key, id, this.nowMs);
     this.areRowsOpen = true;
     return this.rowView;
   }
