@@ -140,7 +140,7 @@ test("stop: a leader without a majority stops, and completes its backup", {
   expect(await rig.restored({}, (one) => one.run("get", "k"))).toContain("acknowledged");
 });
 
-test("stop: a new leader without a majority does not wait for its backup to begin", async () => {
+test("stop: a new leader without a majority waits only briefly for its backup to begin", async () => {
   const rig = new BackupRig(new MemoryObjects());
   const cluster = new TestCluster();
   const first = await cluster.open("a", rig.options, rig.deps);
@@ -153,8 +153,27 @@ test("stop: a new leader without a majority does not wait for its backup to begi
   Object.assign(log, { isRenewed: false });
   const beganMs = Date.now();
   await next.node.cluster?.stepAside();
-  expect(Date.now() - beganMs).toBeLessThan(2000);
+  expect(Date.now() - beganMs).toBeLessThan(4500);
   expect(next.alarms.join()).toContain("BACKUP_INCOMPLETE");
+});
+
+test.each([
+  ["long while etcd answers", true, 8000, 10_000],
+  ["briefly while etcd is silent", false, 4000, 5000],
+])("stop: a leader waits for a slow upload %s", async (_, isRenewed, fromMs, toMs) => {
+  const objects = new MemoryObjects();
+  const rig = new BackupRig(objects);
+  const cluster = new TestCluster();
+  const leader = await cluster.open("a", rig.options, rig.deps);
+  await shipped(leader);
+  const outage = Promise.withResolvers<null>();
+  objects.fault = () => outage.promise;
+  await leader.run("set", "k", "v");
+  Object.assign(cluster.group.leader as object, { isRenewed });
+  const beganMs = Date.now();
+  await leader.node.cluster?.stepAside();
+  expect(Date.now() - beganMs).toSatisfy((ms: number) => ms >= fromMs && ms < toMs);
+  outage.resolve(null);
 });
 
 test("stop: a node says so if the backup lacks its last writes", async () => {
