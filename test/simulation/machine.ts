@@ -95,6 +95,8 @@ export class Machine {
   forgetsDirectory = false;
   /** True if the starts have `--rebuild-sidecar`, until one of them succeeds. */
   rebuildsSidecar = false;
+  /** A start has taken a test copy for a replacement, so the operator gives the advised option. */
+  private disownsCopy = false;
   /** `--founders` and `--groups`, if they differ from the plan. */
   founders: number | null = null;
   groupCount: number | null = null;
@@ -170,6 +172,7 @@ export class Machine {
       founders,
       keks: cluster.keks,
       rebuildSidecar: this.rebuildsSidecar,
+      backupNewTimeline: this.disownsCopy,
       encryption: cluster.encryption,
     };
     const destination = cluster.destination?.clientOf(process, cluster.destination.original);
@@ -198,6 +201,7 @@ export class Machine {
       process.sqs = new SqsService({ engine, host, audit: noAudit, cluster: view });
     }
     await process.node.joined;
+    this.disownsCopy = false;
   }
 
   private async connect(process: NodeProcess): Promise<ClusterParts> {
@@ -282,6 +286,8 @@ export class Machine {
       throw new Finding("crash", `${this.name}: ${(error as Error).stack}`);
     if (process.isStopping) return;
     this.note(`start refused: ${error.message}`);
+    const hasCopies = (this.group.cluster.destination?.copies ?? 0) > 0;
+    this.disownsCopy ||= error.code === "BACKUP_REPLACED" && hasCopies;
     if (error.code === "GROUP_REMOVED" && this.group.isGivenUp) this.kill({ kind: "kept" });
     else this.failed(process, "start refused", error.explain());
   }
@@ -294,7 +300,8 @@ export class Machine {
     const isExplained = isOutdated
       ? mayMissUpgrade(process)
       : /LOG_UNREACHABLE|_FULL|ENOSPC/.test(detail) || cluster.decay.explainsRefusal(this, detail);
-    if (!isExplained && !mayFork) throw new Finding(kind, `${this.name}: ${detail}`);
+    const isDisowned = this.disownsCopy && detail.includes("BACKUP_REPLACED");
+    if (!isExplained && !isDisowned && !mayFork) throw new Finding(kind, `${this.name}: ${detail}`);
     if (isOutdated) this.levelMax = newestLevel;
     this.group.failures.set(this, detail);
     this.kill({ kind: "kept" });
