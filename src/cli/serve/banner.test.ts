@@ -5,9 +5,9 @@ import { resolveSettings } from "../../setup/resolve.ts";
 import { type BannerFacts, banner } from "./banner.ts";
 
 const { settings } = resolveSettings({ flags: {}, environment: {} });
-const lines = (change: Partial<BannerFacts["status"]>, bind = settings.bind): string[] => {
+const lines = (change: Partial<BannerFacts["status"]>, bind = settings.bind, environment = {}) => {
   const status = { ...nodeStatus, ...change };
-  const context = { environment: {}, home: "/h" };
+  const context = { environment, home: "/h" };
   return banner({
     context,
     version: "1.2.3",
@@ -37,4 +37,12 @@ test("banner: ready only if writes are served; else the reason and a way out", (
 test("banner: the command for connecting names any address that is not the default", () => {
   expect(lines({}).join()).toContain("redis-cli -p 7");
   expect(lines({}, ["127.0.0.11"]).join()).toContain("redis-cli -h 127.0.0.11 -p 7");
+});
+
+test.each([
+  [{}, "strongroom"],
+  [{ npm_command: "exec", npm_package_name: "shop" }, "npx strongroom"],
+  [{ npm_command: "start", npm_package_name: "strongroom" }, "npm run strongroom --"],
+])("banner: with %o, its commands begin with %s", (environment, program) => {
+  expect(lines({}, settings.bind, environment).join()).toContain(`or   ${program} cli `);
 });

@@ -69,11 +69,16 @@ function connectLine({ settings, port }: BannerFacts): string {
   return `redis-cli${host} -p ${settings["tls-port"]} --tls${password}`;
 }
 
+/** Only a global installation puts the program on the PATH of the user's shell. */
+function programName({ environment }: BannerFacts["context"]): string {
+  if (environment.npm_package_name === "strongroom") return "npm run strongroom --";
+  return environment.npm_command === "exec" ? "npx strongroom" : "strongroom";
+}
+
 function commandLine(name: string, { context, dataDir, settings }: BannerFacts): string {
-  const isClone = context.environment.npm_package_name === "strongroom";
   const stateDir = settings["state-dir"];
   const own = stateDir === `${context.home}/.strongroom` ? "" : ` --state-dir ${stateDir}`;
-  return `${isClone ? "npm run strongroom --" : "strongroom"} ${name} --data-dir ${dataDir}${own}`;
+  return `${programName(context)} ${name} --data-dir ${dataDir}${own}`;
 }
 
 /** Printed for a cluster member that cannot join at startup. */
