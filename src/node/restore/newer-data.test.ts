@@ -140,7 +140,7 @@ test("stop: a leader without a majority stops, and completes its backup", {
   expect(await rig.restored({}, (one) => one.run("get", "k"))).toContain("acknowledged");
 });
 
-test("stop: a new leader without a majority waits only briefly for its backup to begin", async () => {
+test("stop: a new leader without a majority soon gives up on beginning its backup", async () => {
   const rig = new BackupRig(new MemoryObjects());
   const cluster = new TestCluster();
   const first = await cluster.open("a", rig.options, rig.deps);

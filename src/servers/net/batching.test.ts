@@ -50,8 +50,8 @@ hexpireat h 9999999999 fields 1 f|hpexpireat h 9999999999999 fields 1 f|httl h f
 hpttl h fields 1 f|hexpiretime h fields 1 f|hpexpiretime h fields 1 f|hpersist h fields 1 f
 hgetdel h fields 1 f|hgetex h ex 9 fields 1 f|bf.add b x; bf.debug b
 ts.create t; ts.create u; ts.createrule t u aggregation avg 9; ts.deleterule t u
-ts.add t * 1; ts.madd t * 1; ts.alter t labels a b; ts.del t 0 9|ts.incrby t 1; ts.decrby t 1|ts._append t x
-ts.add t * 1; ts.get t; ts.info t; ts.range t - +; ts.revrange t - +`.split(/[|\n]/);
+ts.add t * 1; ts.madd t * 1; ts.alter t labels a b; ts.del t 0 9|ts.incrby t 1; ts.decrby t 1
+ts.add t * 1; ts.get t; ts.info t; ts.range t - +; ts.revrange t - +|ts._append t x`.split(/[|\n]/);
 
 /** The first successful call of each command, with the calls before it. */
 function examples(): Map<string, Example> {
