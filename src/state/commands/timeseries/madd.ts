@@ -23,6 +23,8 @@ const directSamplesMax = 64;
 
 function addAt(db: Database, args: Args, at: number): Time | CommandError {
   try {
+    // A sample that is refused has still paid for opening its series.
+    db.budget.check();
     const value = sampleValueAt(args, at + 2);
     const time = sampleTimeAt(db, args, at + 1);
     const series = openForAdding(db, args.bytes(at));
