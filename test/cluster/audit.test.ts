@@ -7,23 +7,25 @@ import { expect, onTestFinished, test } from "vitest";
 import type { AuditAnswer } from "../../src/index.ts";
 import { slotOf } from "../../src/state/commands/slot.ts";
 import { LocalCluster } from "../support/cluster.ts";
-import { defaultFailureTimeout } from "../support/program.ts";
+import { placeOf, startProgram } from "../support/program.ts";
 import { Client } from "../support/resp.ts";
 import { runProgram } from "../support/server.ts";
 
 const key = "customer:ada";
 
 test("audit who: it searches all nodes of all groups", { timeout: 600_000 }, async () => {
-  const flags = ["--nodes", "2", "--groups", "2"];
-  const cluster = await LocalCluster.start(undefined, flags, defaultFailureTimeout);
+  const cluster = await LocalCluster.start(undefined, ["--nodes", "2", "--groups", "2"]);
   const { nodes } = cluster;
   const leaders = [await cluster.leader(nodes.slice(0, 2)), await cluster.leader(nodes.slice(2))];
   const followers = nodes.filter(({ name }) => !leaders.some((leader) => leader.name === name));
-  const [{ dataDir, stateDir }] = followers;
-  const cli = (line: string) =>
-    runProgram([...line.split(" "), "--data-dir", dataDir, "--state-dir", stateDir]);
-  const who = async (): Promise<AuditAnswer> =>
-    JSON.parse((await cli(`audit who ${key} --json`)).output);
+  const place = placeOf(followers[0]);
+  const cli = (line: string) => runProgram([...line.split(" "), ...place]);
+  const who = async (): Promise<AuditAnswer> => {
+    const search = startProgram(["audit", "who", key, "--json", ...place]);
+    await search.ended;
+    // A slow search reports its progress on the standard error.
+    return JSON.parse(search.printed);
+  };
   const client = new Cluster([{ host: "127.0.0.1", port: nodes[0].port }]);
   onTestFinished(() => client.disconnect());
 
@@ -33,6 +35,7 @@ test("audit who: it searches all nodes of all groups", { timeout: 600_000 }, asy
   const target = slot < 8192 ? 1 : 0;
   const moved = await cli(`cluster move --slots ${slot} --from ${1 - target} --to ${target}`);
   expect(moved.status, moved.output).toBe(0);
+  await cluster.ready();
   await client.append(key, "!");
   const reader = await Client.open({ port: followers[target].port });
   await reader.call("READONLY");
