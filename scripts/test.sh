@@ -15,6 +15,17 @@ is_quick_run_current() {
     [ -z "$(find ./* -name node_modules -prune -o -type f -newer "$results/began" -print)" ]
 }
 
+# `run_step NAME [ARGUMENT…]` runs vitest, and leaves the files of test/support/results.ts.
+run_step() {
+  step=$results/$1
+  shift
+  {
+    TEST_COSTS_FILE=$step.costs vitest run --mode "$tier" --reporter=./test/support/progress.ts \
+      --reporter=json --outputFile.json="$step.json" "$@"
+    echo $? >"$step.status"
+  } 2>&1 | tee "$step.log"
+}
+
 sh scripts/install.sh --tools || exit 1
 if [ "$tier" = rest ] && ! is_quick_run_current; then
   echo "strongroom: 'npm test' has not run on these files, so its tests are included" >&2
@@ -38,13 +49,15 @@ if [ "$tier" != rest ]; then
 fi
 scope=$tier
 [ $# = 0 ] || scope=part
-rm -f "$results/$scope".*
-export TEST_COSTS_FILE="$results/$scope.costs"
+rm -f "$results/$scope"*
 [ -t 1 ] || export NO_COLOR=1
-{
-  vitest run --mode "$tier" --reporter=./test/support/progress.ts \
-    --reporter=json --outputFile.json="$results/$scope.json" "$@"
-  echo $? >"$results/$scope.status"
-} 2>&1 | tee "$results/$scope.log"
+if [ "$scope" = quick ] || [ "$scope" = part ] || [ -n "${STRONGROOM_TEST_LONG:-}" ]; then
+  run_step "$scope" "$@"
+else
+  # Process tests leave a fifth of the CPU time unused while they wait. The unit tests take it.
+  VITEST_MAX_WORKERS=1 run_step "$scope-unit" --project unit &
+  run_step "$scope" --project '!unit'
+  wait
+fi
 times >"$results/$scope.times"
 sh scripts/run.sh scripts/tally.ts "$results" "$scope"

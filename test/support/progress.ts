@@ -12,12 +12,15 @@ const shares = 10;
 const silenceMsMax = 30_000;
 
 export default class ProgressReporter extends MinimalReporter {
+  /** The kinds of tests, because two runs may print at the same time. */
+  private kinds = "";
   private total = 0;
   private done = 0;
   private printedMs = 0;
 
   override onTestRunStart(specifications: readonly TestSpecification[]): void {
     super.onTestRunStart(specifications);
+    this.kinds = [...new Set(specifications.map(({ project }) => project.name))].sort().join(", ");
     this.total = specifications.length;
     this.printedMs = this.start;
   }
@@ -30,7 +33,8 @@ export default class ProgressReporter extends MinimalReporter {
     this.done++;
     if (!endsShare && nowMs - this.printedMs < silenceMsMax) return;
     this.printedMs = nowMs;
-    this.log(`${this.done} of ${this.total} files, ${Math.round((nowMs - this.start) / 1000)} s`);
+    const seconds = Math.round((nowMs - this.start) / 1000);
+    this.log(`${this.kinds}: ${this.done} of ${this.total} files, ${seconds} s`);
   }
 
   override reportTestSummary(): void {}
