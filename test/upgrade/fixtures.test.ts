@@ -18,12 +18,13 @@ import { closeAll, hashOf, inStep, leaderOf } from "../../src/cluster/testing/no
 import { checkCertificate } from "../../src/key-management/erasure/certificate.ts";
 import { certified } from "../../src/key-management/testing/erasing.ts";
 import { restore } from "../../src/node/restore/restore.ts";
-import { atTime, BackupRig, shipped } from "../../src/node/restore/testing/rig.ts";
+import { atTime, BackupRig, replicaOf, shipped } from "../../src/node/restore/testing/rig.ts";
 import { SecondSite } from "../../src/node/standby/testing/site.ts";
 import { openTestNode, smallOptions, type TestNode } from "../../src/node/testing/harness.ts";
 import { systemRandom } from "../../src/platform/crypto/random.ts";
 import { MemoryDisk } from "../../src/platform/testing/memory-disk.ts";
 import { MemoryObjects } from "../../src/platform/testing/memory-objects.ts";
+import { policiesOf } from "../../src/replica/policies.ts";
 import { TestQueues } from "../../src/servers/sqs/testing/harness.ts";
 import { EtcdCluster } from "../support/etcd.ts";
 import { Server, writeKek } from "../support/server.ts";
@@ -115,7 +116,9 @@ describe.each(versions)("fixtures of %s", (version) => {
     const objects = new MemoryObjects(decodeFiles(backup.objects));
     const { timeMs, contents } = backup.earlier;
     await expectContents(await openRestored(objects, clock, atTime(timeMs)), contents);
-    await expectContents(await openRestored(objects, clock, { by: "newest" }), single.contents);
+    const newest = await openRestored(objects, clock, { by: "newest" });
+    await expectContents(newest, single.contents);
+    expect(policiesOf(replicaOf(newest))).toMatchObject(backup.policies ?? {});
   });
 
   // This node has the real clock, by which the messages in the queues have expired.
