@@ -127,6 +127,7 @@ else if (values.only === "bloom") await (await import("./bloom.ts")).run(beside)
 else if (values.only === "time-series")
   await (await import("./time-series.ts")).run(Number(values.samples ?? 10_000_000));
 else if (values.only === "eviction") await (await import("./eviction.ts")).run();
+else if (values.only === "small") await (await import("./small.ts")).compareSmall(options);
 else if (values.only === "kvrocks")
   await (await import("./kvrocks.ts")).compareKvrocks(Number(keyCounts[0]), options);
 else if (values.only === "recall") {

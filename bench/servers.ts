@@ -181,8 +181,8 @@ export class ChildServer implements Server {
   }
 }
 
-/** The current or peak resident memory of a process, in bytes. See proc_pid_status(5). */
-export function memoryOf(pid: number | undefined, field: "VmRSS" | "VmHWM"): number {
+/** The current, anonymous or peak resident memory of a process, in bytes: proc_pid_status(5). */
+export function memoryOf(pid: number | undefined, field: "VmRSS" | "RssAnon" | "VmHWM"): number {
   const status = readFileSync(`/proc/${pid}/status`, "latin1");
   return Number(new RegExp(`${field}:\\s+(\\d+)`).exec(status)?.[1] ?? 0) * 1024;
 }

@@ -5,7 +5,7 @@ import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { Server, temporaryFolder } from "../support/server.ts";
-import { shownMemory } from "./container.ts";
+import { shownMemory } from "../support/shown-memory.ts";
 
 const limitMebibytes = 192;
 const marginMebibytes = 24;

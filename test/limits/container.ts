@@ -11,6 +11,7 @@ import { isSmall, valueBytesFor } from "../../src/base/memory-budget.ts";
 import { MemoryLimits } from "../../src/state/keyspace/memory-limits.ts";
 import type { Argument } from "../support/resp.ts";
 import { Server, temporaryFolder } from "../support/server.ts";
+import { shownMemory } from "../support/shown-memory.ts";
 
 export const mebibyte = 1 << 20;
 /** What the kernel charges a small container besides anonymous memory: code and page tables. */
@@ -19,13 +20,6 @@ const marginMib = 24;
 export function limitsIn(mib: number): MemoryLimits {
   const valueBytes = valueBytesFor(mib * mebibyte);
   return new MemoryLimits(valueBytes, valueBytes);
-}
-
-/** The environment in which a node sees this much memory, without a cgroup of its own. */
-export function shownMemory(mib: number) {
-  const source = `import os from "node:os"; import { syncBuiltinESMExports } from "node:module";
-    os.totalmem = () => ${mib * mebibyte}; syncBuiltinESMExports();`;
-  return { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(source)}` };
 }
 
 export type Command = readonly Argument[];
