@@ -7,12 +7,11 @@
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { type NodeDirectories, whyNotReady } from "../../scripts/cluster/ready.ts";
-import { pause, until } from "../../src/platform/testing/wait.ts";
+import { until } from "../../src/platform/testing/wait.ts";
 import { settingTable } from "../../src/settings/table.ts";
 import { Process, type ProcessOptions } from "./process.ts";
 
 const scripts = join(import.meta.dirname, "../../scripts");
-const pollMs = 30;
 
 /** Path of the bundle's main file. It is built if the sources have changed. */
 export const program = String(execFileSync("sh", [join(scripts, "program.sh"), "--build"])).trim();
@@ -65,7 +64,6 @@ export async function untilReady(...nodes: readonly StartedNode[]): Promise<void
     const ended = await processes.find(({ alive }) => !alive)?.ended;
     if (ended) throw new Error(`not started, status ${ended.status}: ${ended.output.slice(-2000)}`);
     reason = await whyNotReady(nodes);
-    if (reason !== null) await pause(pollMs * nodes.length);
     return reason === null;
   };
   await until(isReady, () =>

@@ -90,11 +90,11 @@ aroundEach(async (runTest, { task }) => {
   const { tags = [] } = task;
   const isReal = tags.includes("real-time");
   const isVirtual = !isReal && tags.includes("virtual-time");
-  runningTest.lacksTimeTag = !isReal && !isVirtual;
+  Object.assign(runningTest, { lacksTimeTag: !isReal && !isVirtual, isVirtual });
   try {
     await (isVirtual ? runInVirtualTime(runTest) : runTest());
   } finally {
-    runningTest.lacksTimeTag = false;
+    Object.assign(runningTest, { lacksTimeTag: false, isVirtual: false });
     if (isVirtual && task.result?.state !== "pass")
       console.log(`To repeat this test, set STRONGROOM_SEED=${seed}.`);
   }

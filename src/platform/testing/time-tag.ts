@@ -5,7 +5,7 @@
  */
 
 /** Set by test/support/virtual-time.ts. */
-export const runningTest = { lacksTimeTag: false };
+export const runningTest = { lacksTimeTag: false, isVirtual: false };
 
 export function requireTimeTag(): void {
   if (!runningTest.lacksTimeTag) return;
