@@ -54,9 +54,13 @@ rm -f "$results/$scope"*
 if [ "$scope" = quick ] || [ "$scope" = part ] || [ -n "${STRONGROOM_TEST_LONG:-}" ]; then
   run_step "$scope" "$@"
 else
-  # Process tests leave a fifth of the CPU time unused while they wait. The unit tests take it.
-  VITEST_MAX_WORKERS=1 run_step "$scope-unit" --project unit &
-  run_step "$scope" --project '!unit'
+  # The unit tests use the CPU time in which the process tests wait. Their worker is replaced now
+  # and then, because the heap that earlier files leave behind slows down later ones.
+  for shard in 1 2 3 4 5 6; do
+    VITEST_MAX_WORKERS=1 run_step "$scope-unit-$shard" --project unit --shard=$shard/6
+  done &
+  # A third file would only make each one last longer, and even idle nodes use CPU time.
+  VITEST_MAX_WORKERS=2 run_step "$scope" --project '!unit'
   wait
 fi
 times >"$results/$scope.times"
