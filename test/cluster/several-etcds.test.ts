@@ -75,7 +75,7 @@ async function write(list: string): Promise<void> {
   for (let n = 0; isWriting; n++) {
     const reply = await send(servers[n % servers.length], "RPUSH", list, `${n}`);
     if (typeof reply === "number") acknowledged.get(list)?.push(`${n}`);
-    await pause(sized(100, 25));
+    await pause(sized(200, 25));
   }
 }
 

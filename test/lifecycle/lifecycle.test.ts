@@ -12,14 +12,10 @@ import { coveredBy, Planner, type Step } from "./plan.ts";
 
 const steps = [
   "migrated:follower",
-  "renew-certificates",
   "lose-etcd",
   "restore",
-  "change-settings",
-  "balance",
   "rotate-storage:interrupted",
   "retire:node-down",
-  "make-mistakes",
 ];
 const short = ["--seed", "1", "--steps", steps.join(), "--keys", "1000"];
 // A clone may lack the commit of the first release.
@@ -50,7 +46,7 @@ test("lifecycle: the procedures also work on a cluster that runs its own etcd", 
   tags: ["salvage", "openssl"],
   timeout,
 }, async () => {
-  const own = "own-etcd,steal-machine:follower,grow-to-five,shrink-to-three:leader";
+  const own = "own-etcd,grow-to-five,shrink-to-three:leader";
   const few = ["--seed", "1", "--steps", own];
   await requireNoFinding(sized(few, ["--histories", "own-etcd"]));
 });

@@ -35,7 +35,7 @@ test.for([
   async ({ first, second, half }) => {
     const node = await openContainer(1024);
     await fillAll(node, first);
-    for (const request of requests.filter((_, n) => sized(n % 2 === half, true))) {
+    for (const request of requests.filter((_, n) => sized(n % 4 === half, true))) {
       expect.soft(await run(node, request), request.name).toMatch(request.reply);
       await node.check(request.name);
     }
@@ -72,7 +72,9 @@ test("1 GiB: a client load fits beside a request, and beside another one", longR
 test("1 GiB: two requests fit at the same time", longRun, async () => {
   const node = await openContainer(1024);
   for (const [n, one] of requests.entries())
-    for (const other of requests.slice(n).filter((_, at) => sized(at === 2 && n % 6 === 3, true))) {
+    for (const other of requests
+      .slice(n)
+      .filter((_, at) => sized(at === 2 && n % 12 === 3, true))) {
       await Promise.all([run(node, one), run(node, other, "other")]);
       await node.check(`${one.name} and ${other.name}`);
     }

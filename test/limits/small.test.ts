@@ -39,7 +39,7 @@ test("192 MiB: each request fits or is refused", longRun, async () => {
   for (const [n, request] of requests.entries()) {
     expect.soft(await run(node, request), request.name).not.toContain("closed");
     await node.check(request.name);
-    if (sized(n > 5, false)) continue;
+    if (sized(n > 3, false)) continue;
     expect.soft(await run(node, request, "k", limitsIn(1024))).not.toContain("closed");
     await node.check(`${request.name} of a larger node`);
   }

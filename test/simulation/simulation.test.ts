@@ -30,7 +30,7 @@ test("simulation: more seeds find nothing, and a seed alone repeats its run exac
   tags: "slow",
 }, async () => {
   const first = 4;
-  const count = sized(6, 1000);
+  const count = sized(2, 1000);
   const all = await simulate("--seed", first, "--count", count);
   expect(all).toContain(`${count} runs, 0 findings`);
   const last = await simulate("--seed", first + count - 1, "--trace");
@@ -47,13 +47,13 @@ test("simulation: at the newest feature level, filters and series keep their ite
 });
 
 test("simulation: migrations to encryption find nothing", { tags: "slow" }, async () => {
-  const count = sized(5, 200);
+  const count = sized(2, 200);
   const output = await simulate("--seed", 1, "--count", count, "--migration");
   expect(output).toContain(`${count} runs, 0 findings`);
 });
 
 test("simulation: flipped bits find nothing", { tags: "slow" }, async () => {
-  const count = sized(3, 200);
+  const count = sized(2, 200);
   const output = await simulate("--seed", 10, "--count", count, "--decay");
   expect(output).toContain(`${count} runs, 0 findings`);
 });
@@ -66,7 +66,7 @@ test("simulation: interrupted procedures keep their promises", { tags: "slow" },
 });
 
 test("simulation: lasting faults keep their promises", { tags: "slow" }, async () => {
-  const count = sized(4, 110);
+  const count = sized(2, 110);
   const output = await simulate("--seed", 0, "--count", count, "--leadership");
   expect(output).toContain(`${count} runs, 0 findings`);
 });

@@ -171,15 +171,15 @@ const plainUser = { ...user("acl"), values: [none, "a", "b"] };
 
 // The last two numbers are the lengths of the histories with and without restores.
 test.for([
-  ["requirepass", 1, password, sized(4, 5), sized(5, 6)],
-  ["requirepass", 3, password, 3, sized(3, 4)],
-  ["maxmemory", 1, maxmemory, sized(5, 6), 6],
-  ["maxmemory", 3, maxmemory, 3, sized(3, 5)],
-  ["maxmemory-policy", 1, policy, sized(4, 6), 6],
-  ["protected-mode", 1, protection, sized(4, 6), 6],
-  ["a line of an ACL file", 1, user("acl"), 3, sized(3, 4)],
+  ["requirepass", 1, password, sized(3, 5), sized(4, 6)],
+  ["requirepass", 3, password, sized(2, 3), sized(3, 4)],
+  ["maxmemory", 1, maxmemory, sized(4, 6), sized(5, 6)],
+  ["maxmemory", 3, maxmemory, sized(2, 3), sized(3, 5)],
+  ["maxmemory-policy", 1, policy, sized(3, 6), sized(4, 6)],
+  ["protected-mode", 1, protection, sized(4, 6), sized(5, 6)],
+  ["a line of an ACL file", 1, user("acl"), sized(2, 3), sized(3, 4)],
   ["a line of an ACL file", 3, user("acl"), sized(1, 2), sized(2, 3)],
-  ["the password in a line", 3, plainUser, sized(2, 3), 3],
+  ["the password in a line", 3, plainUser, sized(2, 3), sized(2, 3)],
   ["a user directive", 1, user("config"), sized(2, 3), sized(3, 4)],
   ["a user directive", 3, user("config"), sized(1, 2), sized(2, 3)],
 ] as const)(

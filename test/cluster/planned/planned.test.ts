@@ -141,7 +141,7 @@ test("planned: a single node stops, and two machines join it", async () => {
 });
 
 test("planned: handovers", async () => {
-  for (let turn = 0; turn < sized(10, 100); turn++) {
+  for (let turn = 0; turn < sized(4, 100); turn++) {
     const former = await leader();
     const successor = machines().filter((one) => one !== former)[turn % 2];
     await changingLeader(() => successor.call("CLUSTER", "FAILOVER"));
@@ -189,7 +189,7 @@ test.for([
   ["keys are evicted", startEviction],
   ["messages are moved between queues", startRedrive],
 ] as const)("planned: handovers while %s", async ([, start]) => {
-  for (let turn = 0; turn < sized(2, 20); turn++) {
+  for (let turn = 0; turn < sized(1, 20); turn++) {
     const former = await leader();
     await start();
     const successor = machines().filter((one) => one !== former)[turn % 2];
@@ -278,7 +278,7 @@ test("planned: exactly the acknowledged operations have taken effect", async () 
 test("planned: the same holds for messages while nothing is written", async () => {
   const quiet = checkMessages();
   messages = Object.assign(quiet, { writes: false });
-  for (let turn = 0; turn < sized(3, 30); turn++) {
+  for (let turn = 0; turn < sized(2, 30); turn++) {
     const former = await leader();
     await machines()
       .filter((one) => one !== former)
