@@ -26,7 +26,7 @@ const names = Array.from({ length: 40 }, (_, n) => `key:${n}`);
 /** Seven processes start, perhaps on a busy machine. */
 const startMsMax = 300_000;
 /** Without a pause, a writer would use all CPU time while the test waits for something else. */
-const writePauseMs = sized(30, 0);
+const writePauseMs = sized(10, 0);
 let cluster: LocalCluster;
 let client: Cluster;
 let sqsPorts: number[] = [];

@@ -4,7 +4,7 @@
 
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { until } from "../../src/platform/testing/wait.ts";
+import { pause, until } from "../../src/platform/testing/wait.ts";
 import { type ListedProcess, LocalCluster } from "../support/cluster.ts";
 import { defaultFailureTimeout } from "../support/program.ts";
 import { Client } from "../support/resp.ts";
@@ -49,7 +49,7 @@ test("long requests: a request that computes for seconds causes no failover", as
   const writer = await connect(leader);
   let isOver = false;
   const write = async (): Promise<void> => {
-    while (!isOver) await writer.call("INCR", "meanwhile");
+    for (; !isOver; await pause(20)) await writer.call("INCR", "meanwhile");
   };
   const compute = async (): Promise<void> => {
     for (let i = 0; i < 2; i++)
@@ -106,7 +106,7 @@ test("long requests: a busy follower still counts, and keeps its clients", async
   await reader.call("READONLY");
   let isOver = false;
   const read = reader.send(...endlessRead).finally(() => (isOver = true));
-  while (!isOver) await writer.call("INCR", "meanwhile");
+  for (; !isOver; await pause(20)) await writer.call("INCR", "meanwhile");
   expect(String(await read)).toContain("READ_TIMED_OUT");
   await writer.call("RPUSH", "jobs", "one");
   expect(await popped).toEqual(["jobs", "one"]);

@@ -6,7 +6,7 @@
 import { join } from "node:path";
 import { createCluster } from "redis";
 import { expect, onTestFinished, test } from "vitest";
-import { until } from "../../src/platform/testing/wait.ts";
+import { pause, until } from "../../src/platform/testing/wait.ts";
 import { LocalCluster } from "../support/cluster.ts";
 import { Client } from "../support/resp.ts";
 import { Process, root, runProgram } from "../support/server.ts";
@@ -70,7 +70,7 @@ async function moveSlots({ nodes: [{ name, dataDir }], folder }: LocalCluster): 
 
 test("search: cluster clients get the answers of all groups", async () => {
   const cluster = await LocalCluster.start(undefined, flags);
-  onTestFinished(async () => void (await cluster.stop()));
+  onTestFinished(() => cluster.crash());
   const client = await connect(cluster);
   const schema = { "$.n": { type: "NUMERIC", AS: "n" }, "$.text": { type: "TEXT", AS: "text" } };
   await client.ft.create("node", schema as never, { ON: "JSON", PREFIX: "node:" });
@@ -84,7 +84,7 @@ test("search: cluster clients get the answers of all groups", async () => {
   const moved = moveSlots(cluster).finally(() => {
     isMoving = false;
   });
-  while (isMoving) await expectAll(client);
+  for (; isMoving; await pause(200)) await expectAll(client);
   expect(await moved).toMatch(/group 1 now owns/);
 
   const others = cluster.nodes.filter(({ name }) => name.startsWith("group-1"));
@@ -100,7 +100,7 @@ test("search: only the clients' own packets contain plaintext", { tags: "root" }
   onTestFinished(() => void watcher.signal("SIGKILL"));
   await until(() => watcher.output.includes("watching"));
   const cluster = await LocalCluster.start(undefined, flags);
-  onTestFinished(async () => void (await cluster.stop()));
+  onTestFinished(() => cluster.crash());
   const client = await connect(cluster);
   await client.ft.create(marker, { [marker]: "TEXT" }, { PREFIX: marker });
   for (let n = 0; n < 20; n++) await client.hSet(`${marker}${n}`, marker, `${marker} ${n}`);

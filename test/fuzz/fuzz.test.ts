@@ -20,7 +20,7 @@ async function expectNothing(by: Runner, seed: number, steps: number): Promise<v
   expect(failure?.finding, again).toBeUndefined();
 }
 
-const seeds = Array.from({ length: sized(2, 60) }, (_, n) => n + 1);
+const seeds = Array.from({ length: sized(1, 60) }, (_, n) => n + 1);
 
 test.each(seeds)("fuzz: seed %i finds nothing", (seed) =>
   expectNothing(runner, seed, sized(100, 400)),

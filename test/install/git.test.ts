@@ -44,6 +44,12 @@ test("git: npm installs the command from a URL", () => {
   expect(existsSync(join(home, "node_modules/.bin/strongroom"))).toBe(true);
 });
 
+test("git: a link to a clone builds it", () => {
+  writeFileSync(join(home, "package.json"), "{}");
+  expect(run(home, ["npm", "install", clone])).toMatchObject({ status: 0 });
+  expect(existsSync(join(home, "node_modules/.bin/strongroom"))).toBe(true);
+});
+
 test("git: a global installation provides the command, or says what does", () => {
   const install = (source: string) =>
     run(home, ["sh", "-c", `npm install --global --prefix global ${source}`]);

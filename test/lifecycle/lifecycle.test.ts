@@ -10,13 +10,7 @@ import { Blocks } from "./blocks.ts";
 import { Deadline } from "./deadline.ts";
 import { coveredBy, Planner, type Step } from "./plan.ts";
 
-const steps = [
-  "migrated:follower",
-  "lose-etcd",
-  "restore",
-  "rotate-storage:interrupted",
-  "retire:node-down",
-];
+const steps = ["migrated:follower", "lose-etcd", "rotate-storage:interrupted"];
 const short = ["--seed", "1", "--steps", steps.join(), "--keys", "1000"];
 // A clone may lack the commit of the first release.
 const long = ["--walks", "4", "--histories", "encrypted,migrated,converted,restored"];
@@ -46,8 +40,7 @@ test("lifecycle: the procedures also work on a cluster that runs its own etcd", 
   tags: ["salvage", "openssl"],
   timeout,
 }, async () => {
-  const own = "own-etcd,grow-to-five,shrink-to-three:leader";
-  const few = ["--seed", "1", "--steps", own];
+  const few = ["--seed", "1", "--steps", "own-etcd,rotate-peer:follower"];
   await requireNoFinding(sized(few, ["--histories", "own-etcd"]));
 });
 

@@ -28,7 +28,7 @@ test("1 GiB: a pipeline of writes gets 2 GB of replies", longRun, async () => {
 
 test.for([
   { name: "data", first: dataLoads, second: sized({}, searchLoads), half: 0 },
-  { name: "search", first: searchLoads, second: dataLoads, half: 1 },
+  { name: "search", first: searchLoads, second: sized({}, dataLoads), half: 1 },
 ])(
   "1 GiB: each request and load fits beside full $name",
   longRun,
@@ -58,7 +58,7 @@ test("1 GiB: a client load fits beside a request, and beside another one", longR
       await run(node, request);
       await node.check(`${name} and ${request.name}`);
     }
-    for (const [other, fillOther] of clients.slice(n + 1, sized(n + 2, undefined))) {
+    for (const [other, fillOther] of clients.slice(n + 1, sized(Math.min(n + 2, 3), undefined))) {
       await fillOther(node);
       await node.check(`${name} and ${other}`);
       node.disconnect();

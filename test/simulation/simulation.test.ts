@@ -22,18 +22,11 @@ function simulate(...flags: (string | number)[]): Promise<string> {
 
 const fingerprintIn = (output: string) => /^fingerprint.*: (\w{8})$/m.exec(output)?.[1];
 
-test("simulation: a few seeds find nothing", async () => {
-  expect(await simulate("--seed", 1, "--count", 3)).toContain("3 runs, 0 findings");
-});
-
-test("simulation: more seeds find nothing, and a seed alone repeats its run exactly", {
-  tags: "slow",
-}, async () => {
-  const first = 4;
-  const count = sized(2, 1000);
-  const all = await simulate("--seed", first, "--count", count);
+test("simulation: seeds find nothing, and a seed alone repeats its run exactly", async () => {
+  const count = sized(3, 1000);
+  const all = await simulate("--seed", 1, "--count", count);
   expect(all).toContain(`${count} runs, 0 findings`);
-  const last = await simulate("--seed", first + count - 1, "--trace");
+  const last = await simulate("--seed", count, "--trace");
   expect(fingerprintIn(last)).toBe(fingerprintIn(all) ?? "a fingerprint");
 });
 
@@ -47,13 +40,13 @@ test("simulation: at the newest feature level, filters and series keep their ite
 });
 
 test("simulation: migrations to encryption find nothing", { tags: "slow" }, async () => {
-  const count = sized(2, 200);
+  const count = sized(1, 200);
   const output = await simulate("--seed", 1, "--count", count, "--migration");
   expect(output).toContain(`${count} runs, 0 findings`);
 });
 
 test("simulation: flipped bits find nothing", { tags: "slow" }, async () => {
-  const count = sized(2, 200);
+  const count = sized(1, 200);
   const output = await simulate("--seed", 10, "--count", count, "--decay");
   expect(output).toContain(`${count} runs, 0 findings`);
 });

@@ -206,7 +206,7 @@ test.for(["follows", "starts again"])("the power fails while a standby %s", asyn
   await count(node);
   await checkPowerCuts({
     disk: site.disk,
-    at: sample(12),
+    at: sample(23),
     async run(disk) {
       site.disk = disk;
       await site.start().reach(node);

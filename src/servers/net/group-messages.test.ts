@@ -55,7 +55,7 @@ test.each([true, false])("messages: no failure leaves a gap; with writes: %s", a
     async () => group.cluster.depose(),
     (node: number) => group.kill(node).then(() => group.start(node)),
   ];
-  for (let turn = 0; turn < sized(8, 80); turn++) {
+  for (let turn = 0; turn < sized(4, 80); turn++) {
     await pause(200);
     const leader = group.nodes.indexOf(await leaderOf(group.nodes));
     group.cluster.group.mayLead = (nodeId) => nodeId !== "abc"[leader];

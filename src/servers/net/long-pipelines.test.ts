@@ -53,12 +53,14 @@ test("long pipelines: pops wait until the client has read, so no job is lost", a
   expect([await other.call("llen jobs"), client.destroyed]).toEqual(["0", false]);
 });
 
-/** A list and a set with 400 values of the usual size each. The list begins with short ones. */
-async function withJobs(node: number) {
+/** A list with 400 values of the usual size behind short ones, or a set with 400 such values. */
+async function withJobs(node: number, isSet = false) {
   const { group, client } = await smallGroup(node);
   await client.call(`rpush jobs${" short".repeat(100)}`);
-  for (let n = 0; n < 400; n++) await client.call(`rpush jobs ${value}`);
-  for (let n = 0; n < 400; n++) await client.call(`sadd tasks ${value}${n}`);
+  for (let first = 0; first < 400; first += 20) {
+    const values = Array.from({ length: 20 }, (_, n) => `${value}${first + n}`);
+    await client.call(`${isSet ? "sadd tasks" : "rpush jobs"} ${values.join(" ")}`);
+  }
   return { group, client };
 }
 
@@ -74,7 +76,7 @@ test.each([
   ["multi; lpop jobs 5; lpop jobs 5; exec", 50, 0],
   ["spop none 0; spop tasks 100", 4, 0],
 ])("long pipelines: %s loses no value after short replies", async (text, count, node) => {
-  const { client } = await withJobs(node);
+  const { client } = await withJobs(node, text.includes("tasks"));
   expect(countLong(await Promise.all(client.sendAll(repeated(text, count))))).toBe(400);
 });
 

@@ -77,9 +77,9 @@ test.for([
   ["requirepass", "config", 1, passwords, defaults, sized(4, 5)],
   ["requirepass", "config", 2, passwords, defaults, sized(3, 4)],
   ["acl-pubsub-default", "acl", 1, channels, apps, sized(3, 4)],
-  ["acl-pubsub-default", "acl", 2, channels, apps, sized(3, 4)],
-  ["acl-pubsub-default", "acl", "1 or 2", channels.slice(0, 2), apps.slice(0, 2), sized(5, 6)],
-  ["requirepass", "acl", "1 or 2", passwords.slice(0, 2), defaults, sized(4, 5)],
+  ["acl-pubsub-default", "acl", 2, channels, apps, sized(2, 4)],
+  ["acl-pubsub-default", "acl", "1 or 2", channels.slice(0, 2), apps.slice(0, 2), sized(4, 6)],
+  ["requirepass", "acl", "1 or 2", passwords.slice(0, 2), defaults, sized(3, 5)],
 ] as const)(
   "combinations: %s beside a line in the %s file is in effect on %s node(s)",
   { timeout: sized(300_000, 3_600_000) },

@@ -8,6 +8,7 @@ import { connect as connectTls } from "node:tls";
 import { SQS } from "@aws-sdk/client-sqs";
 import { Redis } from "ioredis";
 import { createClient } from "redis";
+import { sized } from "../../../src/platform/testing/sized.ts";
 import { pause } from "../../../src/platform/testing/wait.ts";
 import { MixedClient } from "../../support/mixed-client.ts";
 import type { Key } from "../../support/queues.ts";
@@ -17,7 +18,8 @@ import { consumers, type Ledger, type Workload, writers } from "./workloads.ts";
 export const login = { username: "app", password: "secret of the application" };
 export const ports = { "tls-port": 22_386, "sqs-tls-port": 22_387 };
 export const servername = "strongroom.test";
-const stepPauseMs = 25;
+/** With short pauses, the writers of three applications use up two cores. */
+const stepPauseMs = sized(300, 25);
 const connectionLost =
   /closed|isn't writeable|offline|ECONNRE|EPIPE|hang up|socket disconnected|connection lost/i;
 let lastKey = 0;

@@ -64,7 +64,7 @@ function checkMessages(): MessageCheck {
     nodeCount: places.length,
     connect: (node) => places[node].connectPlain(),
     disturbed: (node, what) => places[node].report("messages", what),
-    pauseMs: () => 20,
+    pauseMs: () => sized(60, 20),
   });
 }
 

@@ -6,7 +6,7 @@
 import { expect, test, vi } from "vitest";
 import { leaderOf } from "../../../cluster/testing/nodes.ts";
 import { runSeed, sized } from "../../../platform/testing/sized.ts";
-import { until } from "../../../platform/testing/wait.ts";
+import { pause, until } from "../../../platform/testing/wait.ts";
 import { ScanQueue } from "../scan-queue.ts";
 import { fieldsOf, float32, type Plain, SearchClient, type Word } from "../testing/client.ts";
 import { SearchCluster } from "../testing/groups.ts";
@@ -154,7 +154,7 @@ test("groups: each document counts once while slots migrate and leaders change",
       expect(await client.send(sum)).toEqual([1, ["sum", "44850"]]);
       expect(await client.send("FT.SEARCH i * LIMIT 0 0")).toEqual([300]);
       expect((await client.info("i")).num_docs).toBe(300);
-      await new Promise(setImmediate);
+      await pause(sized(5, 0));
     }
   };
   const disturb = async (): Promise<void> => {
