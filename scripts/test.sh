@@ -20,8 +20,8 @@ run_step() {
   step=$results/$1
   shift
   {
-    TEST_COSTS_FILE=$step.costs vitest run --mode "$tier" --reporter=./test/support/progress.ts \
-      --reporter=json --outputFile.json="$step.json" "$@"
+    TEST_COSTS_FILE=$step.costs nice -n "${niceness:-0}" vitest run --mode "$tier" \
+      --reporter=./test/support/progress.ts --reporter=json --outputFile.json="$step.json" "$@"
     echo $? >"$step.status"
   } 2>&1 | tee "$step.log"
 }
@@ -57,6 +57,7 @@ else
   # The unit tests use the CPU time in which the process tests wait. Their worker is replaced now
   # and then, because the heap that earlier files leave behind slows down later ones.
   for shard in 1 2 3 4 5 6; do
+    niceness=3
     VITEST_MAX_WORKERS=1 run_step "$scope-unit-$shard" --project unit --shard=$shard/6
   done &
   # A third file would only make each one last longer, and even idle nodes use CPU time.

@@ -78,7 +78,9 @@ test.each(removed)(
   { tags: "slow" },
   async (name) => {
     const only = flagsFor(name);
-    const output = await simulate("--seed", 1, "--count", 2000, "--without", name, ...only);
+    // The short run begins at a seed that is known to need its safeguard.
+    const seed = sized(6, 1);
+    const output = await simulate("--seed", seed, "--count", 2000, "--without", name, ...only);
     expect(output).toMatch(/^FINDING in seed/m);
   },
 );
