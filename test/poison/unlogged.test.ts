@@ -101,6 +101,7 @@ const someCases: Case[] = [
   ["segfault", "dry run", "on"],
   ["loop", "delivery", "on"],
   ["heap", "index", "on"],
+  ["loop", "job", "off"],
   ["exception", "job", "on"],
 ];
 const allCases = ["loop", "heap"].flatMap((fault) =>
@@ -117,9 +118,7 @@ test.each(sized(someCases, allCases))("%s in %s: heals (addon %s)", async (fault
   expect((await node.stop()).status).toBe(0);
 });
 
-const inCluster = sized<Work[]>(["index"], ["read", "index"]);
-
-test.each(inCluster)("a cluster heals after crashes in: %s", async (work) => {
+test.each(["read", "index"] as const)("a cluster heals after crashes in: %s", async (work) => {
   const etcd = await EtcdCluster.start();
   const nodes = await startThree(etcd);
   await prepare(nodes[0]);

@@ -90,11 +90,13 @@ aroundEach(async (runTest, { task }) => {
   const { tags = [] } = task;
   const isReal = tags.includes("real-time");
   const isVirtual = !isReal && tags.includes("virtual-time");
-  Object.assign(runningTest, { lacksTimeTag: !isReal && !isVirtual, isVirtual });
+  runningTest.lacksTimeTag = !isReal && !isVirtual;
+  runningTest.isVirtual = isVirtual;
   try {
     await (isVirtual ? runInVirtualTime(runTest) : runTest());
   } finally {
-    Object.assign(runningTest, { lacksTimeTag: false, isVirtual: false });
+    runningTest.lacksTimeTag = false;
+    runningTest.isVirtual = false;
     if (isVirtual && task.result?.state !== "pass")
       console.log(`To repeat this test, set STRONGROOM_SEED=${seed}.`);
   }

@@ -11,7 +11,7 @@ export function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-/** A condition that asks other processes would take the CPU time that they need to meet it. */
+/** Polling other processes too often would take the CPU time that they need to make progress. */
 function restAfter(checkMs: number, waitedMs: number): number {
   return Math.max(Math.min(checkMs, 1000), Math.min(waitedMs / 10, 150));
 }
